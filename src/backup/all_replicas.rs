@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// Secondaries may take a quarter longer than the primary, plus this time. A secondary that has not
-/// finished by then is seeded instead.
+/// A secondary's restore may take a quarter longer than the primary's, plus this time. A secondary
+/// that has not finished by then is seeded instead.
 const SLOW_REPLICA_GRACE_PERIOD: Duration = Duration::from_secs(20);
 const COMPLETION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 

@@ -18,9 +18,9 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A restore that makes no progress for this long is cancelled. The limit is longer than for a
-/// backup, because the percentage stands still while SQL Server zeroes a new log file, and during
-/// redo.
+/// A restore that makes no progress for this long is cancelled. This timeout is longer than a
+/// backup's, because `percent_complete` stands still while SQL Server zeroes a new log file, and
+/// during redo.
 const RESTORE_STALL_TIMEOUT: Duration = Duration::from_hours(6);
 
 /// The instance to restore on, and the prefix (`stem`) of the database's file names there.
@@ -29,7 +29,7 @@ pub(super) struct Destination<'a> {
     pub at: &'a SqlAddress,
     pub site: &'a Site,
     pub stem: String,
-    /// Called with the percentage that is restored.
+    /// Called with the restore's progress in percent.
     pub progress: &'a (dyn Fn(f64) + Sync),
 }
 
@@ -99,9 +99,9 @@ fn needed_for_data(error: &BackupError, site: &Site) -> Option<u64> {
     if is_of_data { Some(site.used.saturating_add(after(" requires ")?)) } else { None }
 }
 
-/// The size that the log volume needs. SQL Server reports free space only for volumes on which it
-/// has a file, so this size is not checked in advance. Log files that an administrator has put
-/// elsewhere are counted too.
+/// The size that the log volume needs for the log files of all databases, even those stored
+/// elsewhere. It is computed only after a restore ran out of space, because SQL Server reports no
+/// free space for a volume without database files.
 fn needed_for_logs(name: &DatabaseName, files: &[DatabaseFile], site: &Site) -> u64 {
     let others = site.databases.iter().filter(|(other, _)| *other != name);
     others.map(|(_, it)| it.log_bytes).chain(files.iter().map(|it| it.log_bytes)).sum()
@@ -159,7 +159,7 @@ pub(super) async fn discard(
     Ok(())
 }
 
-/// Adds the messages about dropped copies to the Job's result or error.
+/// Adds to the Job's result or error a message for each half-restored database that was dropped.
 pub(super) fn with_dropped(
     pod: &BackupPod,
     ended: Result<JobOutcome, BackupError>,

@@ -26,8 +26,8 @@ const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct Backups<'a> {
     pod: &'a BackupPod,
     group: &'a GroupName,
-    /// A partial listing that shows which folders exist: the full backups, and each folder's
-    /// objects up to its first manifest.
+    /// A partial listing of the store that shows which folders exist. It has the full backups, and
+    /// each folder's files up to the first backup manifest.
     outline: Vec<StoredObject>,
     pub lines: Lines,
 }
@@ -70,8 +70,8 @@ impl<'a> Backups<'a> {
         })
     }
 
-    /// For the point in time of each `Backup` object, in Unix seconds: the number of databases
-    /// whose full backup is in the store.
+    /// Maps the point in time of each `Backup` object, in Unix seconds, to the number of databases
+    /// whose full backup for that point is still in the store.
     pub fn kept(&self) -> BTreeMap<i64, u32> {
         let mut kept = BTreeMap::new();
         let receipts =
@@ -82,13 +82,13 @@ impl<'a> Backups<'a> {
         kept
     }
 
-    /// An archive that shows which databases have backups. It lacks most log backups, so no restore
-    /// can be planned from it.
+    /// A partial catalogue of backups that shows which databases have any. It lacks most log
+    /// backups, so no restore can be planned from it.
     pub fn outline(&self, history: &History) -> Archive {
         Archive::new(self.group, &self.outline, history, None)
     }
 
-    /// An archive with all backups of the database that `source` names.
+    /// The complete catalogue of backups of the database that `source` names.
     pub async fn of(&self, source: &Source, history: &History) -> Result<Archive, BackupError> {
         let (own, mut objects): (Vec<_>, Vec<_>) = self
             .outline

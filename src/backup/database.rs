@@ -1,12 +1,12 @@
-//! The scheduled backups of one database. Log backups, data backups and retention each have their
-//! own loop, so that a long full backup delays no log backup.
+//! The scheduled backups of one database. Log backups, data backups and retention each run in their
+//! own loop, so that a long full backup does not delay log backups.
 //!
 //! Each iteration first waits for a probe of the primary that began after the previous iteration,
-//! or the same backup would look due twice. Before anything is written or deleted, the loop checks
-//! that the folder is still in the group's backup line: after volumes were reverted, new backups
-//! would otherwise mix with another history. The loop then lists the folder if the known restore
-//! chain may be stale, takes the backup that is due, and writes the manifest last. Retention
-//! deletes in the opposite order, manifests first, so that no manifest names a missing file.
+//! or the same backup would look due twice. Before anything is written or deleted, the iteration
+//! checks that the database's folder is still in the group's backup line: after volumes were
+//! reverted, new backups would otherwise mix with another history. It then lists the folder if the
+//! known restore chain may be stale, takes the backup that is due, and writes the manifest last.
+//! Retention deletes manifests first, so that no manifest names a missing file.
 
 use super::{
     error::{BACKUP_IN_PROGRESS, BackupError},
@@ -37,14 +37,16 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-/// Retention first runs this long after the loops have started.
+/// Retention first runs this long after a database's scheduled backups have started.
 const RETENTION_START_DELAY: Duration = Duration::from_mins(1);
-/// The delay after a failed run of retention, unless the store refused the deletion.
+/// The delay before retention retries after an error. If the store refused a deletion, the retry
+/// waits for `RETENTION_INTERVAL` instead.
 const RETENTION_RETRY_DELAY: Duration = Duration::from_mins(5);
-/// A data backup that fails after more than this time may have read much data.
+/// A full or differential backup that fails after running this long may have read much data, so its
+/// retry gets a longer backoff.
 const COSTLY_FAILURE_THRESHOLD: Duration = Duration::from_mins(1);
-/// Time between two runs of retention. Each run lists the folder, and so also finds files that
-/// others have added or deleted.
+/// Time between two runs of retention. Each run lists the database's folder in the store, and so
+/// also notices files that were added or deleted outside this pod.
 const RETENTION_INTERVAL: Duration = Duration::from_hours(1);
 /// How long the instances may take to look up in msdb who took a log backup.
 const MSDB_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -61,11 +63,11 @@ pub(super) struct PrimaryProbe {
     pub databases: BTreeMap<DatabaseName, BackupHistory>,
 }
 
-/// The state that the loops of all databases share.
+/// The state that the backup and retention tasks of all databases share.
 pub(super) struct StreamContext<'a> {
     pub policy: &'a Policy,
     pub observed: watch::Sender<Option<Arc<PrimaryProbe>>>,
-    /// Requests an immediate probe of the primary, and an update of the reports.
+    /// Asks the backup pod's main loop to probe the primary and update the backup reports now.
     pub wake: Notify,
     /// Limits concurrent log backups.
     pub logs: Semaphore,
@@ -73,37 +75,40 @@ pub(super) struct StreamContext<'a> {
     pub data: Semaphore,
     /// Limits concurrent folder listings, which take memory.
     pub listings: Semaphore,
-    /// The last result of `line::find`. Locked during that search.
+    /// The backup line that `line::find` returned last. The mutex is held while `find` runs.
     pub checked: tokio::sync::Mutex<Option<CheckedLine>>,
-    /// The name of the backup line that was found last.
+    /// The name of the backup line that the group currently writes to. `None`: not known yet.
     pub line: watch::Sender<Option<String>>,
     pub inventory: Mutex<Option<Inventory>>,
 }
 
-/// A backup line, and the probe of the primary against which the line was checked.
+/// The group's backup line, and the probe of the primary that showed the line can be continued.
 pub(super) struct CheckedLine {
     pub line: OwnLine,
     with: Arc<PrimaryProbe>,
 }
 
-/// What the loops know about one database's backups. The database's report is built from this
-/// state.
+/// The state of one database's scheduled backups, from which the database's backup report for the
+/// operator is built.
 #[derive(Default)]
 pub(super) struct BackupLoopState {
-    /// The restore chain in the folder. `None`: the folder has not been listed yet.
+    /// The restore chain (full, differential and log backups) in the database's folder. `None`: the
+    /// folder has not been listed yet.
     pub chain: Option<Arc<Chain>>,
-    /// Who took the log backup that is missing at each gap in the chain, by the gap's last LSN.
+    /// For each gap in the log chain, keyed by the gap's last LSN: who took the missing log backup,
+    /// according to msdb.
     pub foreign_backups: BTreeMap<Lsn, String>,
     pub failures: BackupFailures,
     /// A message about the last deletion by retention.
     pub deleted: Option<String>,
-    /// The thumbprints of the certificates that this pod's backups need, each with the end time of
-    /// the last such backup.
+    /// The thumbprints of the certificates needed to restore this pod's backups. Each maps to the
+    /// end time of the last backup that needs the certificate.
     pub certificates: BTreeMap<String, jiff::Timestamp>,
-    /// The number of the last log backup interval in which the log was backed up or skipped.
+    /// The index of the last log backup interval that was handled, by taking a log backup or by
+    /// skipping an idle database.
     round: Option<u32>,
-    /// The epoch and the differential base at the last listing. `None` forces a new listing, as
-    /// after a failed backup that may have left a file.
+    /// The primary's epoch and the database's differential base when the folder was last listed.
+    /// `None` forces a new listing, for example after a failed backup that may have left a file.
     listed: Option<(u64, String)>,
 }
 
@@ -111,8 +116,8 @@ pub(super) struct DatabaseLoops<'a> {
     pub folder: Folder<'a>,
     pub known: Mutex<BackupLoopState>,
     shared: &'a StreamContext<'a>,
-    /// Locked while the folder is listed, so that the listing does not overwrite a manifest entry
-    /// that was added meanwhile.
+    /// The backups in the database's folder. The mutex is held during a listing, so that an older
+    /// listing cannot overwrite a backup that was just added.
     catalogue: tokio::sync::Mutex<Catalogue>,
 }
 
@@ -121,7 +126,7 @@ impl<'a> DatabaseLoops<'a> {
         Self { folder, shared, known: Mutex::default(), catalogue: tokio::sync::Mutex::default() }
     }
 
-    /// Runs the three loops, and never returns.
+    /// Runs the database's log backups, data backups and retention concurrently. Never returns.
     pub async fn run(self: Arc<Self>) {
         let logs =
             self.repeat_with_backoff(|| self.back_up_log(), |failures| &mut failures.log, false);
@@ -130,9 +135,9 @@ impl<'a> DatabaseLoops<'a> {
         futures::future::join3(logs, data, Box::pin(self.retention_loop())).await;
     }
 
-    /// Repeats `step`, with exponential backoff after failures. `step` returns whether the report
-    /// needs an update. Failures are reported from the second in a row, except a wait for another
-    /// backup of the database.
+    /// Calls `step` for ever, with exponential backoff after failures. `step` returns whether the
+    /// database's backup report needs an update. A failure is reported when it repeats, unless the
+    /// cause is another running backup of the database.
     async fn repeat_with_backoff<F: Future<Output = Result<bool, BackupError>>>(
         &self,
         step: impl Fn() -> F,
@@ -182,7 +187,7 @@ impl<'a> DatabaseLoops<'a> {
         let now = Instant::now();
         let mut probes = self.shared.observed.subscribe();
         loop {
-            // `changed` cannot fail, because the sender outlives these loops.
+            // `changed` cannot fail, because the channel's sender outlives this task.
             let _ = probes.changed().await;
             let observed = probes.borrow().clone().filter(|observed| observed.began >= now);
             if let Some((database, observed)) = observed.and_then(|observed| {
@@ -193,12 +198,12 @@ impl<'a> DatabaseLoops<'a> {
         }
     }
 
-    /// Returns only if the folder is still in the group's backup line. Otherwise waits until
-    /// `stream.rs` replaces these loops.
+    /// Returns only if the database's folder is still in the group's backup line. Otherwise blocks
+    /// until `stream.rs` cancels this task and starts one for the new folder.
     async fn check_line(&self, observed: &Arc<PrimaryProbe>) -> Result<(), BackupError> {
         let mut checked = self.shared.checked.lock().await;
-        // Volumes cannot be reverted under a running instance, so the last check stays valid if the
-        // primary has not restarted since.
+        // Volumes cannot be reverted to a snapshot under a running instance, so the last check of
+        // the backup line stays valid until the primary restarts.
         let is_valid = |it: &&CheckedLine| {
             it.with.primary.life == observed.primary.life
                 && observed.began.saturating_duration_since(it.with.began)
@@ -232,8 +237,8 @@ impl<'a> DatabaseLoops<'a> {
     async fn back_up_log(&self) -> Result<bool, BackupError> {
         let (observed, database) = self.next_probe().await;
         self.check_line(&observed).await?;
-        // The probe shows the last log backup and full backup, whichever tool took them. The store
-        // is listed only if the probe differs from what the last listing showed.
+        // Listing the store is avoided unless the probe shows a new epoch, a new full backup, or a
+        // log backup that the known restore chain lacks.
         let state = Some((observed.primary.epoch, database.base.clone()));
         let is_behind =
             self.chain().last_log().is_some_and(|log| database.backed_up > Some(log.last));
@@ -289,8 +294,8 @@ impl<'a> DatabaseLoops<'a> {
             }?;
         }
         drop(permit);
-        // The data backup's end time is rounded up to a second. The log backup that follows is due
-        // only after that time.
+        // The data backup's end time is rounded up to a whole second. Wait until that time has
+        // passed, because the next log backup is not due earlier.
         sleep(Duration::from_secs(1)).await;
         Ok(true)
     }
@@ -329,8 +334,8 @@ impl<'a> DatabaseLoops<'a> {
         Ok(())
     }
 
-    /// Lists the folder, rebuilds the restore chain, and looks up who took the log backups that are
-    /// missing from the chain.
+    /// Lists the database's folder, rebuilds the restore chain, and looks up in msdb who took any
+    /// log backups that are missing from the store.
     async fn refresh(
         &self,
         at: &SqlAddress,
@@ -376,7 +381,7 @@ impl<'a> DatabaseLoops<'a> {
     }
 
     async fn retention_loop(&self) {
-        // Retention waits, so that a new pod takes its first backups first.
+        // The delay lets a new pod take its first backups before retention runs.
         sleep(RETENTION_START_DELAY).await;
         let mut failures = 0_u32;
         loop {
@@ -413,20 +418,19 @@ impl<'a> DatabaseLoops<'a> {
         let (Folder { pod, name, path, .. }, (observed, _)) =
             (&self.folder, self.next_probe().await);
         self.check_line(&observed).await?;
-        // One extra day, so that a running restore to the oldest point in time of the window does
-        // not lose its files.
+        // Backups are kept one extra day, so that retention does not delete the files of a running
+        // restore to the oldest restorable point in time.
         let days = self.shared.policy.retention_days.saturating_add(1);
         let expired =
             match self.refresh(&observed.at).await.map(|catalogue| retire(&catalogue, days)) {
                 Ok(expired) => expired,
-                // `refresh` fails on a full store if a manifest has to be written. Retention must
-                // free space anyway, so a plain listing is used.
+                // `refresh` may write a missing manifest, which fails when the store is full.
+                // Retention must still free space, so it falls back to a read-only listing.
                 Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
             };
         for object in &expired {
-            // A backup file's manifest is already deleted, so an Azure lease on the file may be
-            // broken. SQL Server never leases a manifest, so a lease on a manifest is left in
-            // place.
+            // Manifests are deleted first, so a backup file here is unused and its Azure lease may
+            // be broken. A lease on a manifest is respected, because SQL Server never leases one.
             let deleted = match object.ends_with(".json") {
                 true => pod.bucket()?.delete(path, object).await,
                 false => pod.bucket()?.delete_leftover(path, object).await,

@@ -68,10 +68,10 @@ pub(super) async fn run(
     };
     let work = RestoreWork::new(pod, &order, &backups).await?;
     pod.retry(|| work.restore_on(at, false)).await?;
-    // The duration is taken before the checks, because a real restore has none.
+    // The restore's duration is measured before DBCC CHECKDB, which a real restore does not run.
     let done = work.result(began);
     for database in databases {
-        // Setting the owner fails on a read-only database. The checks then run without that change.
+        // Setting the database owner fails on a read-only database. DBCC CHECKDB runs anyway.
         if let Err(error) = pod.execute(at, &set_owner(database, &pod.order.login)).await {
             pod.log(format!("setting the owner of {database}: {}", error));
         }

@@ -50,7 +50,7 @@ pub(super) struct BackupError {
     pub is_transient: bool,
     /// The number of SQL Server's error.
     pub number: Option<i32>,
-    /// What has happened, without the remedy.
+    /// The description of the error, without the remedy.
     pub message: String,
     pub remedy: Option<String>,
     /// See [`Problem::needed_bytes`].
@@ -168,9 +168,9 @@ impl BackupError {
     }
 }
 
-/// Whether this is OS error 87, which S3 stores cause for too many parts and for Object Lock (SQL
-/// Server docs, "Back up to URL for S3-compatible object storage: best practices and
-/// troubleshooting").
+/// Whether this is OS error 87, which SQL Server reports when an S3 upload has too many parts or
+/// the bucket has Object Lock (SQL Server docs, "Back up to URL for S3-compatible object storage:
+/// best practices and troubleshooting").
 fn is_wrong_parameter(number: i32, message: &str) -> bool {
     number == 3202 && message.contains(" 87(")
 }

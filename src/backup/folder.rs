@@ -62,8 +62,8 @@ impl<'a> Folder<'a> {
         Media::new(&self.pod.order.store, &self.path, &files.names())
     }
 
-    /// Runs BACKUP TO URL, with more stripes if a file is too large for the store. The backup
-    /// counts only after [`Self::write_manifest`].
+    /// Runs BACKUP TO URL, and retries with more stripes if a file is too large for the store.
+    /// Restores ignore the backup until [`Self::write_manifest`] has written its manifest.
     pub async fn take(
         &self,
         at: &SqlAddress,
@@ -125,7 +125,8 @@ impl<'a> Folder<'a> {
                 {
                     stripes = MAX_STRIPES.min(stripes * 2)
                 }
-                // The file name is removed, so that the message is the same for each retry.
+                // The unique file name is removed from the error, so that every retry reports the
+                // same message.
                 Err(error) => {
                     return Err(BackupError {
                         message: error.message.replace(&files.stem, ".."),
@@ -137,9 +138,9 @@ impl<'a> Folder<'a> {
         }
     }
 
-    /// Returns when the primary has an epoch above `epoch`, so that the caller cancels its backup.
-    /// A running backup may block the primary's demotion, and an election stores the new epoch on
-    /// the primary before demoting it.
+    /// Returns once an election above `epoch` has begun, so that the caller can cancel its backup,
+    /// which might block the primary's demotion. An election stores its epoch on the primary before
+    /// the demotion.
     async fn election_after(&self, epoch: u64) {
         loop {
             sleep(ELECTION_POLL_INTERVAL).await;
@@ -198,8 +199,8 @@ impl<'a> Folder<'a> {
         let pod = self.pod;
         let catalogue = self.list().await?;
         let mut changed = false;
-        // On Azure only log backups qualify: verifying a data backup takes as long as taking a new
-        // backup.
+        // On Azure, only log backups get a missing manifest written: verifying a data backup would
+        // take as long as taking a new one.
         let may_count = |orphan: &&Orphan| {
             orphan.whole
                 && (pod.order.store.provider.is_s3()

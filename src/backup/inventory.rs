@@ -10,11 +10,13 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const INVENTORY_INTERVAL: Duration = Duration::from_hours(1);
-/// A report has room for the points in time of this many `Backup` objects.
+/// The inventory omits the points in time of `Backup` objects if there are more than this many,
+/// because they would not fit into the report for the operator.
 const MAX_REPORTED_BACKUPS: usize = 2_000;
 
-/// Never returns. If the store has other backup lines, the listing is repeated sooner at first,
-/// with exponential backoff, to see whether another group writes to them.
+/// Lists the group's backup lines every hour, and never returns. If the store has other lines than
+/// the group's own, listings start more frequent and back off to hourly, to see whether another
+/// group still writes to those lines.
 pub(super) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
     let mut changes = shared.line.subscribe();
     let mut delay = INVENTORY_INTERVAL;
@@ -44,14 +46,15 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
     let mut backups = Backups::list(pod, &pod.order.group).await?;
     if let Some((name, record)) = own.and_then(|own| Some((own.name, own.record?))) {
         match backups.lines.get(&name).and_then(|line| line.record.as_ref()) {
-            // The line's record is gone, for example through a lifecycle rule of the bucket, and is
-            // written again.
+            // The backup line's metadata file was deleted, for example by a lifecycle rule of the
+            // bucket, so it is written again.
             None => {
                 write_record(pod, &name, &record).await?;
                 backups.lines.add_record(&name, record);
             }
-            // Two groups have claimed the same backup line of format 2 at once, and the other
-            // group's record won. This group has to find a line again.
+            // Two groups took over the same backup line from an older Quorate (format 2) at once,
+            // and the store names the other group as its owner. Clearing the cached line makes this
+            // group choose a line again.
             Some(stored) if stored.owner != record.owner => *shared.checked.lock().await = None,
             Some(_) => {}
         }

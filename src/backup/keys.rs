@@ -16,7 +16,7 @@ use crate::{
 pub(super) struct BackupKeys {
     /// The instance's name for the certificate that encrypts the backup.
     pub encrypts_with: Option<String>,
-    /// The thumbprints that a restore will need.
+    /// The thumbprints of the certificates that a restore of this backup will need.
     pub needed: Vec<String>,
 }
 
@@ -73,8 +73,8 @@ pub(super) async fn require(
     Err(BackupError::new(BackupFault::KeyNotInBackup, message))
 }
 
-/// Installs the certificates for a drill. They come from the Secrets and not from a replica, which
-/// proves that the Secrets are enough for a restore.
+/// Installs the certificates on a drill's temporary instance. They come from the Secrets and not
+/// from a replica, so the drill proves that the Secrets are enough for a restore.
 pub(super) async fn install(pod: &BackupPod, at: &SqlAddress) -> Result<(), BackupError> {
     for secret in &pod.order.certificates {
         let during = |error: BackupError| error.during(format!("installing Secret {secret}"));

@@ -1,12 +1,13 @@
 //! Finds the backup line that this group writes to, or starts a new line.
 //!
-//! [`find`] first reads the records of all lines. The group's own line is continued if it belongs
-//! to the same availability group ID, and no folder has backups that the primary does not know.
-//! Such backups mean that the volumes were reverted, and new backups would reuse their LSNs.
-//! Otherwise `find` reads the parent line from the reports on the instances, picks an unused name,
-//! drops the credentials of the other lines, and writes the new line's record. The record comes
-//! last because a later search that finds it repeats none of these steps. No backup is taken before
-//! `find` has returned, so two histories never share a folder.
+//! [`find`] first reads the record (a JSON metadata file) of every line. It continues the group's
+//! own line if the availability group ID is unchanged and the primary knows all backups in the
+//! line. Unknown backups mean that the volumes were reverted, and new backups would reuse their
+//! LSNs. Otherwise `find` starts a new line: it reads the parent line from
+//! `master.dbo.quorate_backup`, picks an unused name, drops the SQL Server credentials of other
+//! lines, and writes the new record. The record comes last, because a later call that finds it
+//! skips all of this. No backup is taken before `find` has returned, so two histories never share a
+//! folder.
 
 use super::{error::BackupError, folder::Folder, pod::BackupPod};
 use crate::{
@@ -26,9 +27,10 @@ use futures::future::join_all;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::timeout;
 
-/// How long a secondary may take to return its backup reports.
+/// Timeout for reading the backup reports (table `quorate_backup`) from a secondary.
 const REPORT_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
-/// A larger object is not downloaded, and counts as an unreadable line record.
+/// A backup line's metadata file that is larger than this is not downloaded, and counts as
+/// unreadable.
 const MAX_RECORD_BYTES: u64 = 4_096;
 /// SQL Server's error for an unknown table.
 const NO_TABLE: i32 = 208;
@@ -39,16 +41,16 @@ type Unchecked = BTreeMap<DatabaseName, BackupError>;
 #[derive(Clone)]
 pub(super) struct OwnLine {
     pub name: String,
-    /// The line's record in the store. `None`: an operator of format 2 created this pod, and named
-    /// no owner.
+    /// The backup line's metadata file in the store. `None`: an older operator (format 2) created
+    /// this pod, and did not say which group owns the line.
     pub record: Option<LineRecord>,
-    /// The databases that could not be compared with their folders, each with the error. These
-    /// databases get no backup until a comparison succeeds.
+    /// The databases whose log position could not be compared with their backups in the store, each
+    /// with the error. They get no backup until a comparison succeeds.
     pub unchecked: Unchecked,
 }
 
-/// Reads the records of a group's backup lines into `lines`. A line with an unreadable record is
-/// added without a record, so that its name is not reused.
+/// Reads the metadata file of each of a group's backup lines into `lines`. A line whose file is
+/// unreadable is still added, so that its name is not reused.
 pub(super) async fn read_records(
     pod: &BackupPod,
     group: &GroupName,
@@ -112,8 +114,8 @@ pub(super) async fn find(
         began,
         parent: restored,
     };
-    // An availability group's first backup line is named after the group's ID (`life`). Format 2
-    // wrote backups under that name without a record.
+    // An availability group's first backup line is named after the group's ID (`life`), because
+    // older versions of Quorate (format 2) already wrote backups under that name.
     let mut name = life.clone();
     let mut is_free =
         lines.get(life).is_none() && written.as_ref().is_none_or(|it| it.line == *life);
@@ -131,9 +133,9 @@ pub(super) async fn find(
     }
 }
 
-/// Compares each database with its folder in a backup line, and returns the databases that could
-/// not be compared. `None`: a folder has backups that the primary does not know, so the line cannot
-/// be continued.
+/// Compares each database's log position with its backups in `line`, and returns the databases for
+/// which that was not possible. `None`: the line has backups that the primary does not know, and so
+/// cannot be continued.
 async fn compare(
     pod: &BackupPod,
     line: &str,
@@ -168,9 +170,9 @@ async fn compare(
     Ok(Some(unchecked))
 }
 
-/// Reads from the instances' reports the backup line that the databases were last backed up to, and
-/// the line that they were last restored from. Only the primary has to respond: a secondary that is
-/// down must not stop the backups.
+/// Returns the backup line that the databases were last backed up to, and the line that they were
+/// last restored from, according to table `quorate_backup` on the instances. Only the primary has
+/// to respond: a secondary that is down must not stop the backups.
 async fn parent_lines(
     pod: &BackupPod,
     life: &str,
@@ -212,8 +214,8 @@ async fn parent_lines(
     Ok((latest(written), latest(restored)))
 }
 
-/// Drops the SQL Server credentials of other backup lines. Nothing renews their keys, and a restore
-/// from such a line would use the stale credential.
+/// Drops the SQL Server credentials of other backup lines. Their access keys are no longer updated,
+/// and a restore from such a line would otherwise use a stale key.
 async fn drop_other_credentials(pod: &BackupPod, own: &str, lines: &Lines, life: &str) {
     let credential = |line: &str| url::writing_credential(&pod.order.store, &pod.order.group, line);
     let others =

@@ -43,16 +43,17 @@ pub(super) async fn run(
     let moment = moment.ok_or_else(|| {
         BackupError::new(BackupFault::BackupFailed, "the group has no database. To fix: add one")
     })?;
-    // Each full backup gets a second manifest with one common point in time. A restore to that
-    // point then finds all of these backups, even after the log backups have expired.
+    // Each full backup gets a second manifest, and all of these name the same point in time. A
+    // restore to that point then finds every database's full backup, even after the log backups
+    // have expired.
     for (folder, receipt, header) in &taken {
         let kept =
             Receipt { ended: moment, keep: Some(keep_days.unwrap_or_default()), ..receipt.clone() };
         pod.retry(|| folder.write_manifest(&kept, Some(header))).await?;
     }
     let seconds = began.elapsed().as_secs();
-    // Whatever a user writes after seeing the Job end must be later than the reported point in
-    // time.
+    // The reported point in time is rounded up. Wait until it has passed, so that anything a user
+    // writes after the Job ends is later than that point.
     sleep(END_ROUNDING_DELAY).await;
     Ok(JobOutcome::Done(JobResult {
         moment,

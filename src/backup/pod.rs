@@ -76,8 +76,8 @@ impl BackupPod {
         }
     }
 
-    /// A copy of this pod that reads the store of `spec.backup` instead of the import's source
-    /// store.
+    /// A copy of this `BackupPod` that accesses the store of `spec.backup` instead of the import's
+    /// source store.
     pub fn for_own_store(&self, store: Store) -> Self {
         let order = PodOrder { store, ..self.order.clone() };
         Self { store_folder: OWN_STORE_FOLDER, ..Self::new(order, self.world.clone()) }
@@ -116,8 +116,8 @@ impl BackupPod {
         self.credentials().ok()?.expires()
     }
 
-    /// Reports a SAS token that is not valid yet, expires soon, or has expired. The token is used
-    /// anyway, because the store's clock decides.
+    /// Returns a problem if the Azure SAS token is not valid yet, expires soon, or has expired. The
+    /// token is used anyway, because the pod's clock may differ from the store's.
     pub fn key_problem(&self) -> Option<Problem> {
         let secret = &self.order.store.secret;
         if let Some(start) = self.credentials().ok()?.starts().filter(|it| *it > (self.world.now)())
@@ -139,8 +139,8 @@ impl BackupPod {
         Some(Problem::new(cause, message))
     }
 
-    /// Converts an error of the store. If the SAS token's validity explains the error, the message
-    /// says so.
+    /// Converts an error of the object store. If the cause is a SAS token that has expired or is
+    /// not valid yet, the message says so.
     pub fn map_store_error<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
         answer.map_err(|error| match self.key_problem() {
             Some(Problem { cause, message, .. }) if cause == error.cause() => {
@@ -150,8 +150,8 @@ impl BackupPod {
         })
     }
 
-    /// The connection settings for an instance. Batches with the same `lane` share a session, and
-    /// run one after another.
+    /// The connection settings for an instance. `lane` names the SQL session: batches that pass the
+    /// same name share one connection, and run one after another.
     pub fn target(&self, at: &SqlAddress, lane: &str) -> Result<Target, BackupError> {
         let file = |path: &str| {
             (self.world.read)(path).map_err(|why| BackupError::transient(format!("{path}: {why}")))
@@ -183,7 +183,7 @@ impl BackupPod {
             .map_err(|error| BackupError::of_sql(&error, &self.order.store))
     }
 
-    /// Runs a short batch.
+    /// Runs a T-SQL batch that is expected to finish within `SHORT_BATCH_TIMEOUT`.
     pub async fn execute(&self, at: &SqlAddress, batch: &str) -> Result<Answer, BackupError> {
         self.send(&self.target(at, "short")?, batch, SHORT_BATCH_TIMEOUT).await
     }
@@ -231,7 +231,8 @@ impl BackupPod {
         self.execute(at, &batch).await.map(drop)
     }
 
-    /// Drops the credential of a restore, unless the group's backups use the same credential.
+    /// Drops the SQL Server credential with which a restore read the store, unless the group's
+    /// backups use the same credential.
     pub async fn drop_reading_credential(&self, at: &SqlAddress, name: &str) {
         if !self.order.keeps_credential {
             self.execute_best_effort(at, &url::drop_credential(name)).await;
@@ -239,7 +240,7 @@ impl BackupPod {
     }
 
     /// Finds the primary. Every instance is queried, because a partitioned former primary may still
-    /// report that role. The highest epoch wins.
+    /// report that role. Of several primaries, the one with the highest epoch is returned.
     pub async fn primary(&self) -> Result<(&SqlAddress, Primary), BackupError> {
         let batch = &probe::primary(&self.order.group);
         let asked = self.order.instances.iter().map(|at| async move {
@@ -321,8 +322,8 @@ impl BackupPod {
                         self.log(format!("retrying: {}", error));
                         reported = error.message;
                     }
-                    // An attempt counts for at most a minute, so that a failover after hours of
-                    // work is still followed by retries.
+                    // Each attempt uses up at most a minute of the retry budget. An attempt that a
+                    // failover interrupts after hours is therefore still retried.
                     waited += JOB_RETRY_DELAY + began.elapsed().min(JOB_RETRY_TIMEOUT / 5);
                     sleep(JOB_RETRY_DELAY).await;
                 }

@@ -2,10 +2,10 @@
 //!
 //! [`Replay::preflight`] first checks certificates, version and size, before anything is written.
 //! [`Replay::run`] then restores the full backup, the differential backup if there is one, and the
-//! log backups in LSN order, as SQL Server requires. Log backups that may contain the point in time
-//! get STOPAT. The database's report is written before the full backup is restored, because the
-//! report marks the copy as Quorate's, and only such a copy is resumed or dropped later. The
-//! database stays RESTORING, so that `restore.rs` can recover all databases together.
+//! log backups in LSN order. Log backups that may contain the point in time get STOPAT. Before the
+//! full backup is restored, the database gets a row in `master.dbo.quorate_backup`: only a copy
+//! with such a row is ever resumed or dropped. The database stays RESTORING, so that `restore.rs`
+//! can recover all databases together.
 
 use super::{
     apply::{self, Destination},
@@ -49,18 +49,17 @@ pub(super) struct Replay<'a> {
     pub plan: RestorePlan,
     /// The requested point in time. `None`: the end of the backups.
     pub requested: Option<Timestamp>,
-    /// The point in time that the database is restored to: the plan's, unless an earlier attempt
-    /// has already recovered the database.
+    /// The point in time that the database is restored to. It equals `plan.moment`, unless an
+    /// earlier attempt has already recovered the database to another point.
     pub moment: Mutex<Timestamp>,
     progress: Mutex<String>,
-    /// Whether the chain has only log backups, which continue an existing copy.
+    /// Whether only log backups are restored, on top of an existing RESTORING database.
     pub is_log_only: bool,
-    /// Whether the database is restored under another name, so that the original may exist beside
-    /// it.
+    /// Whether the database is restored under a new name. The original may then exist beside it.
     pub is_renamed: bool,
 }
 
-/// A clone has its own progress, for the restore on another instance.
+/// A cloned `Replay` tracks its progress separately, because it restores on another instance.
 impl Clone for Replay<'_> {
     fn clone(&self) -> Self {
         Self {
@@ -111,7 +110,8 @@ impl<'a> Replay<'a> {
         *self.progress.lock() = progress.into();
     }
 
-    /// The batch that writes this database's report, with the progress of the restore.
+    /// The T-SQL batch that writes the restore's progress into this database's row in
+    /// `master.dbo.quorate_backup`, for the operator to read.
     pub fn report_batch(&self) -> String {
         let report = BackupReport::Restoring {
             progress: self.progress.lock().clone(),
@@ -142,8 +142,8 @@ impl<'a> Replay<'a> {
             .map_err(|error| BackupError::unreadable(format!("backup manifest: {error}")))
     }
 
-    /// The batch that recovers the database. In a drill or under another name, change data capture
-    /// and Service Broker stay off.
+    /// The T-SQL batch that recovers the database. In a drill, or if the database is restored under
+    /// a new name, change data capture and Service Broker stay off.
     pub async fn recovery(&self, in_group: bool) -> Result<String, BackupError> {
         let is_original = in_group && !self.is_renamed;
         Ok(restore::recover(&self.name, is_original, is_original && self.had_broker().await?))
@@ -151,8 +151,9 @@ impl<'a> Replay<'a> {
 
     pub async fn had_broker(&self) -> Result<bool, BackupError> {
         let mut broker = None;
-        // The last manifest lacks the Service Broker flag if it was written afterwards, as after a
-        // failover. The full backup's manifest is the fallback.
+        // A manifest that was rebuilt from the backup's header, as after a failover, lacks the
+        // Service Broker flag. So the last backup's manifest is tried first, then the full
+        // backup's.
         for step in self.plan.steps.last().into_iter().chain(self.plan.steps.first()) {
             if broker.is_none() {
                 let header = serde_json::from_slice::<Header>(&self.read_manifest(step).await?);
@@ -175,23 +176,24 @@ impl<'a> Replay<'a> {
         Destination { pod: self.pod, at, site, stem, progress: &drop }
     }
 
-    /// The lowest major version of SQL Server that can restore the chain, and the thumbprints of
-    /// the certificates that the chain needs.
+    /// The lowest major version of SQL Server that can restore these backups, and the thumbprints
+    /// of the certificates needed to restore them.
     async fn requirements(&self) -> Result<(u32, BTreeSet<String>), BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(Default::default()) };
         let header = self.header(last).await.map_err(|it| it.during(self.title(last)))?;
         let mut certificates = BTreeSet::from_iter(header.certificates);
         for data in self.plan.steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log)
         {
-            // An unreadable manifest is skipped: RESTORE itself then names a missing certificate.
+            // An unreadable manifest is skipped. If a certificate is missing, RESTORE will report
+            // it.
             certificates.extend(self.header(data).await.unwrap_or_default().certificates);
         }
         self.check_clock_change().await?;
         Ok((header.major, certificates))
     }
 
-    /// Checks that the instance has the version and certificates for the chain, and returns the
-    /// bytes that the database will take on the data volume.
+    /// Checks that the instance has the SQL Server version and the certificates that the backups
+    /// need. Returns the bytes that the database will take on the data volume.
     pub async fn preflight(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(0) };
         let during = |error: BackupError| error.during(self.title(last));
@@ -239,9 +241,9 @@ impl<'a> Replay<'a> {
         local.map(Some).map_err(|error| BackupError::unreadable(error.to_string()))
     }
 
-    /// Refuses a point in time in a log backup during which the UTC offset changed. STOPAT takes
-    /// local time, and the offset at that point is unknown. A drill is exempt, because any point in
-    /// time will do.
+    /// Refuses a point in time that falls into a log backup during which the UTC offset changed, as
+    /// for daylight saving time. STOPAT takes local time, which cannot be computed then. A drill is
+    /// exempt, because it need not hit an exact time.
     async fn check_clock_change(&self) -> Result<(), BackupError> {
         let steps = &self.plan.steps;
         let Some((before, step)) = steps.iter().zip(steps.iter().skip(1)).find(|(_, it)| it.stops)
@@ -261,8 +263,8 @@ impl<'a> Replay<'a> {
         Err(BackupError::new(BackupFault::RestoreFailed, message))
     }
 
-    /// How many backups of the chain an earlier attempt has restored, judged by the copy's redo
-    /// LSN. `row` is the report that the earlier attempt wrote.
+    /// How many of the planned backups an earlier attempt has already restored, judged by the
+    /// database's redo LSN. `row` is that attempt's progress row from `master.dbo.quorate_backup`.
     pub fn restored_steps(&self, site: &Site, row: Option<&BackupReport>) -> usize {
         let is_same = matches!(
             row,
@@ -297,8 +299,8 @@ impl<'a> Replay<'a> {
             }
             self.pod.log(format!("restoring {}", self.title(step)));
             match self.apply(at, site, step, &progress).await {
-                // The point in time fell while the previous log backup was running, and the restore
-                // has already reached it in that backup.
+                // The requested point in time was already reached in the previous log backup, so
+                // SQL Server rejects this one as too recent. The restore is complete.
                 Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
                 Err(error) if error.is(&[ROLLED_BEYOND]) => {
                     let message = format!("{}: a primary's clock was ahead", error.message);

@@ -6,9 +6,9 @@
 //! chains are restored, because a recovered database accepts no more log backups. Copies for a
 //! cutover or for a follower stay RESTORING. Last, the Job drops its credential.
 //!
-//! The Job can be killed and restarted at any point. A database's report is written before its
-//! first RESTORE, and marks the copy as Quorate's. A restarted Job reads the reports and the redo
-//! LSNs from the instance, and resumes from there.
+//! The Job can be killed and restarted at any point. Before its first RESTORE, a database gets a
+//! row in `master.dbo.quorate_backup`, which marks it as Quorate's. A restarted Job reads these
+//! rows and the redo LSNs from the instance, and resumes from there.
 
 use super::{
     all_replicas, apply,
@@ -45,9 +45,10 @@ use tokio::time::{Instant, sleep};
 pub(super) struct RestoreWork<'a> {
     pod: &'a BackupPod,
     credential: String,
-    /// The number of the distributed AG that a follower's copies will join.
+    /// Set when restoring on a follower twin: the counter in the name of the distributed AG
+    /// (`quorate_twin_<n>`) that the restored databases will join.
     link: Option<i64>,
-    /// Whether the copies stay RESTORING for a cutover.
+    /// Whether every replica restores the databases, and leaves them RESTORING for the cutover.
     on_all_replicas: bool,
     replays: Vec<Replay<'a>>,
     /// The databases without a restore chain, each with the reason. A missing chain is no error for
@@ -55,8 +56,8 @@ pub(super) struct RestoreWork<'a> {
     without_chain: Vec<(DatabaseName, String)>,
 }
 
-/// A follower's copy can join the distributed AG only with the leader's newest log backup. After a
-/// round that took this long, a newer log backup may exist, so another round follows.
+/// If a restore on a follower twin took this long, the Job repeats it with any newer log backups. A
+/// copy can join the distributed AG only if it has the leader's newest log backup.
 const EXTRA_ROUND_THRESHOLD: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
@@ -70,7 +71,8 @@ async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupEr
         let began = Instant::now();
         let outcome = round(pod, order, began).await?;
         let took = began.elapsed();
-        // Once the rounds stop getting shorter, more rounds will not catch up with the leader.
+        // A follower twin repeats the restore to catch up with the leader's log backups. It stops
+        // when a repetition is quick, or no quicker than the previous one.
         if order.link.is_none() || took < EXTRA_ROUND_THRESHOLD || took >= previous {
             return Ok(outcome);
         }
@@ -78,7 +80,7 @@ async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupEr
     }
 }
 
-/// One round: lists the store, and restores the backups that it has now.
+/// Lists the store once, and restores the backups that it finds.
 async fn round(
     pod: &BackupPod,
     order: &Restore,
@@ -267,7 +269,8 @@ impl<'a> RestoreWork<'a> {
                     if self.link.is_none()
                         && (line.is_none() || *line == replay.line())
                         && replay.requested.is_none_or(|requested| requested == *moment) => {}
-                // A follower's RESTORING copy that the operator has kept, for this Job to continue.
+                // On a follower twin, the operator has kept this RESTORING database so that this
+                // Job can apply further log backups.
                 (Some("RESTORING"), _) if self.link.is_some() => {
                     pod.execute(at, &replay.report_batch()).await?;
                     unfinished.push((replay, replay.restored_steps(&site, row)))
@@ -321,9 +324,9 @@ impl<'a> RestoreWork<'a> {
         apply::check_free_space(at, site, needed)
     }
 
-    /// Restores all chains, and only then recovers the databases. `unfinished` has, for each
-    /// database, the number of backups that are already restored. The reports are rewritten
-    /// meanwhile as a heartbeat.
+    /// Restores the backups of all databases, and only then recovers the databases. `unfinished`
+    /// gives for each database the number of backups that are already restored. Meanwhile the
+    /// progress reports are rewritten periodically, to show the operator that the Job is alive.
     async fn restore(
         &self,
         at: &SqlAddress,
@@ -334,8 +337,8 @@ impl<'a> RestoreWork<'a> {
         let pod = self.pod;
         for (replay, done) in unfinished {
             replay.set_progress("waiting");
-            // A copy that cannot be resumed is dropped before its report names the new restore
-            // chain. Otherwise a restarted Job could resume the wrong copy.
+            // A copy that cannot be resumed is dropped before the new restore writes its progress
+            // report. Otherwise a restarted Job could mistake the old copy for the new one.
             if *done == 0 && !replay.is_log_only && site.databases.contains_key(&replay.name) {
                 apply::discard(self.pod, at, &replay.name, "this restore needs other backups")
                     .await?;
@@ -414,8 +417,8 @@ impl<'a> RestoreWork<'a> {
             {
                 apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;
-                // A chain of only log backups cannot create the database again, so this Job fails.
-                // The next Job plans a chain with a full backup.
+                // Log backups alone cannot re-create the dropped database, so in that case this Job
+                // fails. The next Job starts from a full backup.
                 Err(BackupError { is_transient: !replay.is_log_only, ..error })
             }
             ended => ended,

@@ -1,10 +1,10 @@
 //! The main loop of the backup pod, which drives the scheduled backups.
 //!
-//! Each iteration probes the primary, starts and stops the [`DatabaseLoops`] to match the group's
-//! databases, publishes the probe to those loops, and then writes each database's report on the
-//! primary. The loops are updated first, so that no loop acts on a probe of a re-created database
-//! with the old database's folder. The reports are written last, so that a failed write holds up no
-//! backup. The reports are also the pod's heartbeat for the operator.
+//! Each iteration probes the primary, starts and stops a [`DatabaseLoops`] task for each database
+//! in the group, and hands the probe to those tasks. Tasks are replaced first, so that a re-created
+//! database is never backed up into the old database's folder. Last, the iteration writes each
+//! database's report into `master.dbo.quorate_backup` on the primary, where a failed write holds up
+//! no backup. The operator also takes these reports as the pod's heartbeat.
 
 use super::{
     database::{DatabaseLoops, PrimaryProbe, StreamContext},
@@ -37,19 +37,21 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-/// Time between two full probes of the primary. Together with the timeout for an instance that is
-/// down, this makes the 15 s of the reports' heartbeat.
+/// How often the pod reads the log sizes from the primary and rewrites all backup reports, which
+/// are its heartbeat. With the 3 s timeout for an instance that is down, the operator gets a
+/// heartbeat every 15 s.
 const FULL_PROBE_INTERVAL: Duration = Duration::from_secs(12);
 /// Time between two probes after an error, such as while there is no primary.
 const PROBE_RETRY_DELAY: Duration = Duration::from_secs(3);
-/// Requests from several databases within this time share one probe.
+/// The minimum time between two probes of the primary. Databases that request a probe within this
+/// time share one.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 struct Running<'a> {
     loops: Arc<DatabaseLoops<'a>>,
     since: Instant,
     report: Coverage,
-    /// Dropping this sender stops the database's loops.
+    /// Dropping this sender cancels the database's backup and retention tasks.
     _alive: oneshot::Sender<()>,
 }
 
@@ -57,8 +59,8 @@ struct BackupLoop<'a> {
     pod: &'a BackupPod,
     shared: &'a StreamContext<'a>,
     began: Instant,
-    /// The last full probe, which also read the log sizes and rewrote every report. The probes in
-    /// between only follow up on backups.
+    /// The last probe of the primary that also read the log sizes and rewrote every backup report.
+    /// Probes in between reuse its log sizes, and write only changed reports.
     full_probe: Option<Arc<PrimaryProbe>>,
     running: BTreeMap<DatabaseName, Running<'a>>,
     start: mpsc::UnboundedSender<BoxFuture<'a, ()>>,
@@ -116,7 +118,8 @@ impl BackupLoop<'_> {
         }
     }
 
-    /// One iteration of the main loop. Returns a message for the pod's log after a full probe.
+    /// Probes the primary and writes the backup reports. Returns a message for the pod's log,
+    /// except after a probe that reused the previous log sizes.
     async fn probe_and_report(
         &mut self,
         began: Instant,
@@ -166,11 +169,11 @@ impl BackupLoop<'_> {
         Ok(state)
     }
 
-    /// Starts the loops of each database in the group, and stops loops whose folder is no longer in
-    /// use.
+    /// Starts the backup and retention tasks of each database in the group, and cancels the tasks
+    /// whose folder in the store is no longer in use.
     async fn update_loops(&mut self, observed: &PrimaryProbe) {
-        // Until the backup line is known, the group's ID stands in for its name. The loops check
-        // the line before they write anything.
+        // Until the backup line is known, the availability group's ID is used as its name. That is
+        // safe, because each backup task verifies the line before it writes to the store.
         let line =
             self.shared.line.borrow().clone().unwrap_or_else(|| observed.primary.life.clone());
         let folders = observed
@@ -185,8 +188,8 @@ impl BackupLoop<'_> {
         if folders.is_empty() {
             return;
         }
-        // Until the store has been listed, the reports of the previous backup pod are the best
-        // information.
+        // Start from the backup reports that the previous backup pod left on the primary, because
+        // the store has not been listed yet.
         let mut rows =
             self.pod.query(&observed.at, reports::ALL, reports::read).await.unwrap_or_default();
         for folder in folders {
@@ -211,8 +214,8 @@ impl BackupLoop<'_> {
         self.shared.wake.notify_one();
     }
 
-    /// Updates the reports in memory, and returns the batch that writes the changed reports, or
-    /// every report with `all`.
+    /// Updates each database's backup report in memory. Returns the T-SQL batch that writes the
+    /// changed reports to the primary, or all reports if `all` is set.
     fn report(&mut self, observed: &PrimaryProbe, all: bool) -> String {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         let mut inventory = self.shared.inventory.lock().clone();

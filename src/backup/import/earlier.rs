@@ -30,8 +30,8 @@ pub(super) async fn read(import: &Import<'_>) -> Infallible {
     }
 }
 
-/// The newest backup line of an earlier group in this namespace. A line without a record counts,
-/// because its namespace is unknown.
+/// The newest backup line that an earlier group in this namespace wrote. A line without a metadata
+/// file is included, because its namespace is unknown.
 fn last_earlier(lines: &Lines, own: Option<&Owner>) -> EarlierLine {
     let is_earlier = |line: &&Line| match line.namespace().zip(own) {
         Some((namespace, own)) => namespace == own.namespace && !line.is_of(own),

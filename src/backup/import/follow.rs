@@ -1,11 +1,11 @@
 //! Keeps the copies on one instance restored up to the source's newest backup, as log shipping
 //! does.
 //!
-//! Each round first reads every copy's redo LSN from the instance, so the Job stores no position,
-//! and a restart of the Job or the instance loses nothing. The round then chooses the next backups,
-//! and checks version, certificates and free space for all databases before it restores any. Before
-//! a full backup, the old copy is dropped and then the report is written: the report marks the new
-//! copy as Quorate's, and a database without that mark is never touched.
+//! Each iteration reads every copy's redo LSN from the instance. The Job stores no position, so it
+//! can restart at any time. The iteration then chooses the next backups, and checks version,
+//! certificates and free space for all databases before it restores any. Before restoring a full
+//! backup, it drops the old copy and writes the database's row in `master.dbo.quorate_backup`. A
+//! database without such a row is not Quorate's, and is never touched.
 
 use super::{report, state::Import};
 use crate::{
@@ -40,13 +40,15 @@ use crate::{
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// Time between two rounds while there is nothing to restore. New headers end the wait early.
+/// How often the import checks an instance while there is nothing to restore. Reading the header of
+/// a new backup file ends the wait early.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A backup that SQL Server refused is retried after this delay, or after the duration of the
 /// failed attempt if that is longer.
 const REFUSED_BACKUP_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// Returns only if the instance has a database of the same name that this import must not touch.
+/// Restores the source's new backups on one instance in an endless loop. Returns an error only if
+/// the instance already has a database of the same name that this import must not touch.
 pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
     loop {
         let read = import.read.notified();
@@ -121,7 +123,7 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
     restore_all(at, site, work).await
 }
 
-/// Checks all databases, then restores those that passed the checks.
+/// Runs the preflight and free space checks for all databases, then restores those that passed.
 async fn restore_all(
     at: &SqlAddress,
     site: &Site,
@@ -239,8 +241,9 @@ impl Pending<'_> {
         Ok(())
     }
 
-    /// Whether an interrupted copy may be dropped and restored from a full backup. The copy is kept
-    /// if a damaged file interrupted the restore, because an intact file would continue it.
+    /// Whether a copy whose restore was interrupted may be dropped and restored again from a full
+    /// backup. If a damaged backup file caused the interruption, the copy is kept: the restore can
+    /// resume once the file is replaced.
     fn may_restart_from_full(&self) -> bool {
         let mut state = self.import.facts();
         let copy = state.copy(self.name, self.to.at.replica()).clone();

@@ -1,10 +1,10 @@
 //! The Job of `spec.importFrom`, which restores another server's backups on every instance as they
 //! arrive, and ends when the operator can cut over (docs/design/import.md).
 //!
-//! The Job's loops run concurrently. `scan.rs` lists the files and reads their headers, `follow.rs`
-//! restores the backups, and `report.rs` writes the reports. Once enough replicas have the last
-//! backup, the Job still waits for a recent listing, because a backup that had arrived unseen would
-//! be lost in the cutover.
+//! The Job runs several tasks concurrently. `scan.rs` lists the backup files and reads their
+//! headers, `follow.rs` restores them, and `report.rs` reports progress to the operator. Once
+//! enough replicas have the last backup, the Job still waits for a fresh listing of the store,
+//! because the cutover would lose a backup that had arrived unnoticed.
 
 mod earlier;
 mod follow;
@@ -29,7 +29,8 @@ use tokio::time::{Instant, timeout};
 /// Once enough replicas have complete copies, a replica that is still restoring gets this long,
 /// plus a quarter of the restore's duration. After that, the replica is seeded instead.
 const SLOW_REPLICA_GRACE_PERIOD: Duration = Duration::from_secs(5);
-/// The cutover needs a listing that began at most this long before the copies were complete.
+/// Before the cutover, the store must be listed, so that no late backup is missed. That listing may
+/// have begun at most this long before the restores were complete.
 const MAX_LISTING_AGE: Duration = Duration::from_secs(3);
 const COMPLETION_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -69,16 +70,16 @@ async fn completion(import: &Import<'_>) -> JobResult {
     loop {
         let _ = timeout(COMPLETION_POLL_INTERVAL, import.restored.notified()).await;
         let Some((done, is_one_late)) = result(import) else {
-            // With `cutover: Now` the start of the wait is kept, so that new backups of the source
-            // cannot postpone the cutover for ever.
+            // With `cutover: Now`, the timer is not reset when a new backup arrives. Otherwise a
+            // busy source could postpone the cutover for ever.
             if import.order.cutover != CutoverMode::Now {
                 complete_since = None;
             }
             continue;
         };
         let since = *complete_since.get_or_insert_with(Instant::now);
-        // A restored tail-log backup proves that no earlier file is missing, so the partial listing
-        // of new files is then enough.
+        // A restored tail-log backup proves that no earlier backup is missing, so a listing of only
+        // the newest files is then enough.
         let seen_at = {
             let state = import.state.lock();
             if done.tail_log {

@@ -1,4 +1,5 @@
-//! The report that an import writes for the operator about each database.
+//! The progress report that an import writes for the operator: one row for each database in
+//! `master.dbo.quorate_backup`.
 
 use super::state::Import;
 use crate::{
@@ -31,8 +32,8 @@ use tokio::time::{Instant, sleep};
 
 const REPORT_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// An observation with more files than this is not logged, because it would not fit into one line
-/// of the pod's log.
+/// The import's observation is not logged if it lists more backup files than this, because it would
+/// not fit into one log line.
 const MAX_LOGGED_FILES: usize = 1_000;
 
 fn folder(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) -> String {
@@ -62,7 +63,8 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
             .map(|error| error.during(what).problem(BackupFault::RestoreFailed));
         return last_backup(state, name).err().or(unread);
     };
-    // The missing backup may be in an unreadable file, so the message names those files.
+    // The missing backup may be in a file whose header cannot be read, so the message also names
+    // the unreadable files.
     let unreadable =
         state.files.unreadable(name, None).map(|why| format!("; also: {why}")).unwrap_or_default();
     let message = match cause {
@@ -108,8 +110,9 @@ fn progress(
     parts.join(", ")
 }
 
-/// The batch that writes a database's report. A report marks a copy as Quorate's, so the batch
-/// writes nothing if the instance has somebody else's database of that name.
+/// The T-SQL batch that writes a database's progress row in `master.dbo.quorate_backup`. The row
+/// also marks the database as Quorate's, so nothing is written if the instance has somebody else's
+/// database of that name.
 pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     let state = &*import.facts();
     let backups = state.backups(name);
@@ -155,8 +158,9 @@ pub(super) fn rows(import: &Import<'_>) -> String {
     import.order.databases.iter().map(|name| row(import, name) + "\n").collect()
 }
 
-/// Writes the reports on every instance, because any instance may become the primary. Unchanged
-/// reports are rewritten as a heartbeat.
+/// Writes the import's progress reports on every instance, because any instance may become the
+/// primary. Unchanged reports are rewritten periodically, to show the operator that the Job is
+/// alive.
 pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
     let pod = import.pod;
     let mut written = String::new();
@@ -175,7 +179,8 @@ pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
     }
 }
 
-/// Logs the observation for `quorate explain` when the causes of the problems have changed.
+/// Logs the import's observation, as input for `quorate explain`, whenever the reasons for which
+/// the import is failing change.
 fn log_observation(import: &Import<'_>, causes: &mut Vec<BackupFault>) {
     let state = import.facts();
     let problems = import.order.databases.iter().filter_map(|name| problem(import, &state, name));

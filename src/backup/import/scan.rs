@@ -25,14 +25,17 @@ use std::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-/// The least time between two listings, and the time after which a batch of header reads ends.
+/// The minimum time between two listings of the store. It also limits how long backup headers are
+/// read before the queue of unread files is sorted again.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);
-/// How long an instance may take to respond before the next instance reads the headers.
+/// If an instance does not respond within this time, the next instance is asked to read the backup
+/// headers.
 const INSTANCE_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 const HEADER_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// One listing request returns at most this many files.
 const MAX_PAGE_FILES: usize = 1_000;
-/// A partial listing also reads this many files from the start of the log backups' folder.
+/// A partial listing of the store reads the newest files, and also this many files from the start
+/// of the folder with the log backups.
 const MAX_LEADING_FILES: usize = 100;
 const CANNOT_OPEN: &[i32] = &[3201];
 /// After this many retries for transient errors, a file counts as unreadable, and the next file is
@@ -89,8 +92,9 @@ pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
     }
 }
 
-/// Makes partial listings of the pages where new files appear, because a full listing of a large
-/// folder is slow. The full listings find any other files, and report errors.
+/// Repeatedly lists only the parts of the store where new backups usually appear, because a full
+/// listing of a large folder is slow. Errors are ignored here: `keep_listing` reports them, and
+/// finds any other files.
 pub(super) async fn keep_listing_partially(import: &Import<'_>) -> Infallible {
     loop {
         let _ = timeout(SCAN_INTERVAL, import.list_partially_now.notified()).await;
@@ -106,9 +110,9 @@ pub(super) async fn keep_listing_partially(import: &Import<'_>) -> Infallible {
     }
 }
 
-/// Lists the page after the last restored log backup, where the next log backup sorts, and the
-/// start of that backup's folder. A tail-log backup that was named by hand usually sorts after all
-/// log backups or before them.
+/// Lists the files whose names sort after the last restored log backup, and the first files of that
+/// backup's folder. The next log backup sorts there, and a tail-log backup with a hand-picked name
+/// usually sorts last or first.
 async fn list_partially(import: &Import<'_>, name: &DatabaseName) -> Option<()> {
     let (folder, last) = {
         let state = import.facts();
@@ -136,8 +140,8 @@ async fn list_partially(import: &Import<'_>, name: &DatabaseName) -> Option<()> 
     Some(())
 }
 
-/// The files whose headers are read next. The newest come first, so that a long backlog delays no
-/// new log backup.
+/// The backup files whose headers are read next. The newest come first, so that a long backlog does
+/// not delay a new log backup.
 fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
     let state = import.facts();
     let names = import.order.databases.iter();
@@ -215,7 +219,7 @@ async fn read(
             Err(error) => Err(error.to_string()),
         };
         *failures = 0;
-        // After a full backup the batch ends, because the headers of older files may no longer be
+        // Stop after finding a full backup, because the headers of older files may no longer be
         // needed.
         let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
         import.facts().files.set_header(&name, stored, sets, import.began.elapsed());

@@ -1,4 +1,4 @@
-//! The state that the loops of an import share.
+//! The state that the concurrent tasks of an import Job share.
 
 use crate::{
     backup::{error::BackupError, pod::BackupPod},
@@ -16,24 +16,26 @@ pub(super) struct Import<'a> {
     pub began: Instant,
     pub observation: Mutex<ImportObservation>,
     pub state: Mutex<ImportState>,
-    /// Signals that a listing has ended, so that new files may need their headers read.
+    /// Signals that a listing of the store has ended, so there may be new backup headers to read.
     pub listed: Notify,
-    /// Signals that headers were read, so that new backups may be ready to restore.
+    /// Signals that backup headers were read, so there may be new backups to restore.
     pub read: Notify,
-    /// Signals that a copy or a listing has changed, so that the import may be complete.
+    /// Signals that a restore or a listing has ended, so the import may be ready for the cutover.
     pub restored: Notify,
-    /// Requests a full listing, for which the cutover waits.
+    /// Requests an immediate listing of all backup files, which the cutover is waiting for.
     pub list_now: Notify,
-    /// Requests a partial listing, for which the cutover waits.
+    /// Requests an immediate listing of only the newest backup files, which the cutover is waiting
+    /// for.
     pub list_partially_now: Notify,
 }
 
-/// The state of the loops that is not part of the policy's `ImportObservation`.
+/// When the store was last listed, and the latest errors. The import's decisions use
+/// `ImportObservation` instead.
 #[derive(Default)]
 pub(super) struct ImportState {
-    /// When the last successful full listing began.
+    /// When the last successful listing of all backup files began.
     pub listed_at: Option<Instant>,
-    /// When the last partial listing that covered every database began.
+    /// When the last listing of only the newest files began that succeeded for every database.
     pub partially_listed_at: Option<Instant>,
     /// Whether SQL Server was seen to need escapes in a URL, such as `%24` for `$`.
     pub escapes: bool,

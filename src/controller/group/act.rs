@@ -1,8 +1,8 @@
-//! The third stage of a reconcile: applies the objects of a group, and takes the steps of its plan.
+//! The third stage of a reconcile: applies the group's Kubernetes objects, and executes the plan.
 //!
-//! First come the objects that hold what the operator has to remember or publish, such as earlier
-//! passwords, because they have to be stored before a step uses the new ones. Then come the objects
-//! of the spec, and last the chain and the lanes of the plan.
+//! The operator first stores its own state, such as previous passwords, which must be saved before
+//! new ones are used. It then applies the Kubernetes objects that the spec asks for. Last come the
+//! plan's steps: first those that must run in order (`chain`), then the independent ones (`lanes`).
 
 use super::{
     answers, in_flight::shows_early, observe::Observed, state::State, status::stored,
@@ -36,12 +36,12 @@ use futures::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// How long a reconcile waits for FAILOVER. It is short, because the reconciles that follow probe
-/// the role meanwhile.
+/// How long a reconcile waits for the FAILOVER statement to return. The wait is short, because the
+/// statement keeps running and later reconciles probe the instance's role.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Whether the retries of a step back off from its first failure on. Kubernetes refuses these steps
-/// because of a quota, a policy or a conflict, which a quick retry would not resolve.
+/// Whether retries of a plan step back off from its first failure. Kubernetes refuses these writes
+/// because of a quota, an admission policy or a conflict, which a quick retry would not resolve.
 const fn backs_off_at_once(step: &Step) -> bool {
     matches!(
         step,
@@ -49,7 +49,8 @@ const fn backs_off_at_once(step: &Step) -> bool {
     )
 }
 
-/// Whether a plan has a step that keeps the group from being idle.
+/// Whether the plan has anything to execute. Refused Kubernetes writes that are waiting out their
+/// backoff do not count, so the group can still become idle.
 pub fn has_work(plan: &Plan, failures: &Failures) -> bool {
     let waits = |step| backs_off_at_once(step) && failures.is_backing_off(step, Duration::ZERO);
     !plan.steps().all(waits)
@@ -95,8 +96,8 @@ impl Executable for Step {
     fn timeout(&self) -> Duration {
         match self {
             Self::Failover { .. } => FAILOVER_TIMEOUT,
-            // No reconcile waits for these slow statements. A later reconcile collects their
-            // answers.
+            // These statements are slow, so the reconcile does not wait for them. A later reconcile
+            // collects their results.
             Self::Managed { .. } | Self::TrimHistory { .. } => Duration::ZERO,
             _ => STEP_WAIT_TIMEOUT,
         }
@@ -108,20 +109,21 @@ pub struct Executed {
     pub observation: Observation,
     pub instances: Instances,
     pub writes: KubeWriter,
-    /// The plan to report. If an object of a new group was refused, it is the plan for that
-    /// refusal.
+    /// The plan to report in the status. If Kubernetes refused to create a resource of a new group,
+    /// this is a substitute plan that reports the refusal.
     pub plan: Plan,
     pub done: PlanResult,
-    /// The replica to which writers were routed.
+    /// The replica at which this reconcile pointed the read-write Service, if any.
     pub routed: Option<ReplicaName>,
-    /// The plan is outdated: it assumed that applying the objects fails, but applying them has just
-    /// succeeded.
+    /// Whether the plan is outdated: it was made while applying the group's Kubernetes objects was
+    /// failing, and this reconcile has applied them successfully.
     pub is_overtaken: bool,
-    /// An election is still under way, so that clients wait for the next reconcile.
+    /// Whether an election is still under way. Clients cannot write until the election ends, so the
+    /// next reconcile is urgent.
     pub is_electing: bool,
 }
 
-/// Applies the objects of the group, then takes the steps of the plan.
+/// Applies the group's Kubernetes objects, then executes the plan.
 pub async fn execute(
     shared: &Shared,
     observed: Observed,
@@ -168,9 +170,9 @@ pub async fn execute(
     Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
 }
 
-/// Stores earlier passwords and pod settings for the next operator process, and publishes the CA
-/// bundle and what the twin reads. The policy does not decide about these writes, so they are not
-/// steps of the plan.
+/// Stores the previous passwords and pod settings for the next operator process, and publishes the
+/// CA bundle and this group's state for its twin. These writes need no decision, so they are not
+/// part of the plan.
 async fn publish_own_state(
     shared: &Shared,
     observation: &Observation,
@@ -188,7 +190,7 @@ async fn publish_own_state(
     readers.placement_checks.delete_old_jobs(kube, group);
 }
 
-/// Everything that the operator needs to take a step.
+/// Everything that the operator needs to execute the steps of a plan.
 struct Actor<'a> {
     shared: &'a Shared,
     instances: &'a Instances,
@@ -197,8 +199,7 @@ struct Actor<'a> {
     observation: &'a Observation,
     state: &'a mut State,
     routed: Option<ReplicaName>,
-    /// Copies of the writer and the observation, for steps that write to Kubernetes in the
-    /// background.
+    /// Clones of `writes` and `observation`, for Kubernetes writes that run in the background.
     for_background: Option<Arc<(KubeWriter, Observation)>>,
 }
 
@@ -225,8 +226,8 @@ impl Actor<'_> {
         done
     }
 
-    /// Applies the objects if something about them has changed. Returns a reason and a
-    /// message if the group has to wait for them.
+    /// Applies the group's Kubernetes objects if the spec has changed, they were edited, or a retry
+    /// is due. Returns a reason and a message if a new group cannot start because one was refused.
     async fn apply(&mut self, has_drifted: bool) -> Option<(Reason, String)> {
         let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
         if self.observation.group.paused {
@@ -239,8 +240,8 @@ impl Actor<'_> {
             applied.take_over(self.shared, self.observation, stored, spec.group());
         }
         if has_drifted || applied.is_due(self.observation) {
-            // During an update, a StatefulSet may have to keep the previous pod settings. So
-            // nothing is applied before those settings were read.
+            // During a rolling update, a StatefulSet may have to keep the previous pod settings. So
+            // nothing is applied until those settings have been read from its annotation.
             if !update.has_recalled() {
                 failures.applied(Some("the previous pod settings are not known yet".into()));
                 return None;
@@ -262,7 +263,8 @@ impl Executor for Actor<'_> {
     }
 
     fn is_backing_off(&self, step: &Step) -> bool {
-        // No role and no route to the primary may wait for a backoff.
+        // Elections, the status writes that record elections and upgrades, and routing clients to
+        // the primary are too urgent to back off.
         if step.is_of_elections()
             || matches!(step, Step::Record(_) | Step::SetUpgrade(_) | Step::Route(_))
         {
@@ -278,23 +280,23 @@ impl Executor for Actor<'_> {
 
     fn is_due(&self, step: &Step, position: StepPosition) -> bool {
         if let Step::Managed { change, .. } = step {
-            // Only one server script runs at a time. After an election or an edit, the same script
-            // is a different step, while the earlier step may still run.
+            // Only one server script runs at a time. Comparing whole steps would not ensure that:
+            // after an election or an edit, a running script appears in the plan as a new step.
             let is_script =
                 |step: &Step| matches!(step, Step::Managed { change, .. } if change.is_script());
             return !change.is_script()
                 || !self.state.in_flight.running.iter().any(|it| is_script(&it.step));
         }
-        // No probe shows sessions, so `EndWriters` never waits for fresh facts. The sessions on a
-        // stage have to end right after its logon trigger was set.
+        // `EndWriters` kills client sessions, and must run right after a stage's logon trigger is
+        // set. It does not wait for a fresh probe, because probes do not show sessions.
         if matches!(step, Step::EndWriters { .. }) {
             return true;
         }
         let Some(replica) = step.instance() else { return true };
-        // The last full probe of a busy instance may be older than the last statement that it got.
-        // The operator must not repeat that statement because of outdated facts.
-        // A statement of this reconcile's chain does not count for lanes, which would otherwise
-        // wait for as long as that statement fails.
+        // A busy instance's last full probe may predate the last statement sent to it, and a stale
+        // probe must not cause that statement to be repeated. The plan's independent steps (`Lane`)
+        // ignore statements sent earlier in this reconcile. Otherwise one statement that keeps
+        // failing would block them for ever.
         let has_old_facts = match position {
             StepPosition::Chain => self.state.probes.is_outdated(replica),
             StepPosition::Lane => {
@@ -302,8 +304,8 @@ impl Executor for Actor<'_> {
             }
         };
         let is_outdated = has_old_facts && !shows_early(step);
-        // A replica that is no longer a member has lost the effect of an earlier join, and has to
-        // join again.
+        // A recent join is normally not repeated. But if the replica is not a member of the
+        // availability group, that join was lost and has to run again.
         let is_lost =
             matches!(step, Step::Join { .. }) && self.observation.member(replica).is_none();
         let was_accepted = self.state.in_flight.accepted().any(|accepted| accepted == step);
@@ -330,7 +332,8 @@ impl Executor for Actor<'_> {
             return Ok((instances, self.statements(step, replica)?));
         }
         self.state.touched(replica);
-        // The event about a dropped copy is sent before the statement, whose answer may be lost.
+        // The event about dropping a database copy is emitted before the statement is sent, because
+        // the statement's response may be lost.
         if let Some(proof) = step.proof()
             && !self.state.failures.has(step)
         {
@@ -359,8 +362,8 @@ impl Executor for Actor<'_> {
     ) -> Option<BoxFuture<'static, Result<(), k8s::Error>>> {
         let step = step.clone();
         match step {
-            // A record is written in the foreground, because the status write that follows needs
-            // the new resourceVersion. An event takes no time.
+            // The election record is written synchronously, because the status write that follows
+            // needs the new resourceVersion. Emitting an event does not block.
             Step::Record(_) | Step::EmitEvent { .. } => None,
             // The next decision has to know that a request is finished, and where clients are led.
             Step::UpdateFailoverStatus { finished: Some(_), .. } | Step::Route(_) => None,

@@ -1,4 +1,4 @@
-//! Stores what instances and the API server answer to the steps of a group.
+//! Records the results of executed plan steps, as returned by SQL Server or the API server.
 
 use super::{in_flight::shows_early, state::State};
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// Takes the answers of steps that ran longer than the reconcile that sent them.
+/// Collects the results of plan steps that were still running when their reconcile ended.
 pub async fn collect(shared: &Shared, state: &mut State) {
     for (step, answer) in late_answers(&mut state.in_flight.running).await {
         let ended = store(shared, &step, answer, state);
@@ -101,11 +101,11 @@ fn node_of(shared: &Shared, replica: &ReplicaName, state: &State) -> Option<Stri
     pod.facts.node.clone()
 }
 
-/// Whether the status explains an error in words of its own. Other errors are reported as they are,
-/// if they last.
+/// Whether the status already has a specific reason for this error. Any other error that persists
+/// is reported with its original message.
 fn has_own_reason(step: &Step, error: &Error) -> bool {
-    /// 41104: the replica is not accepted back yet. 988: too few copies are synchronized for a
-    /// CHECKPOINT.
+    /// SQL Server errors that go away by waiting. 41104: the replica is not accepted back yet. 988:
+    /// too few copies are synchronized for a CHECKPOINT.
     const WAITS: [i32; 2] = [41_104, 988];
     let number = error.number().unwrap_or_default();
     let is_taken = number == guard::TAKEN

@@ -1,4 +1,4 @@
-//! Applies the Kubernetes objects of a group when something about them has changed.
+//! Decides when to apply the Kubernetes objects of a group, and tracks the outcome.
 
 use super::objects;
 use crate::{
@@ -11,36 +11,36 @@ use crate::{
 use kube::core::DeserializeGuard;
 use std::{sync::Arc, time::Duration};
 
-/// A claim that does not exist after this time will hardly be created any more.
+/// A volume claim that is still missing after this time is reported as an error.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// After this time the status warns about a claim that does not exist yet.
+/// After this time the status warns about a volume claim that does not exist yet.
 const LATE_CLAIM_THRESHOLD: Duration = Duration::from_secs(15);
 
-/// A phase of an election that takes longer may be waiting for a refused object, so applying is
-/// retried.
+/// During an election, refused Kubernetes objects are retried only once a phase has lasted this
+/// long, because the election may then be waiting for one of them.
 const SLOW_ELECTION_THRESHOLD: Duration = Duration::from_secs(15);
 
 /// The state of applying a group's Kubernetes objects in this process.
 #[derive(Default)]
 pub struct Applied {
-    /// Fingerprint of the objects that were applied last, successfully or not.
+    /// Fingerprint of the group's Kubernetes objects at the last attempt to apply them.
     fingerprint: Option<String>,
-    /// The spec whose objects were applied last, all of them successfully.
+    /// The last spec whose Kubernetes objects were all applied successfully.
     group: Option<Arc<Group>>,
-    /// Attempts in a row after which an object was still not as the spec asks.
+    /// Consecutive attempts after which a Kubernetes object was still refused or missing.
     tries: Option<Tries>,
     refusal: Option<(Reason, String)>,
-    /// A sentence about a claim that does not exist yet.
+    /// The status message about a volume claim that does not exist yet.
     missing: Option<String>,
-    /// [`objects::checksum`] from before the last attempt to apply the objects, if that attempt
-    /// succeeded.
+    /// The [`objects::checksum`] of the group's Kubernetes objects, taken just before they were
+    /// last applied. `None` if that attempt did not fully succeed.
     pub checksum: Option<String>,
 }
 
 impl Applied {
-    /// A new operator process skips applying the objects if the checksum in the status shows that
-    /// nothing has changed. That saves some 25 reads for each group.
+    /// After an operator restart, treats the group's Kubernetes objects as applied if their
+    /// checksum equals the one in the status. That saves about 25 API reads for each group.
     pub fn take_over(
         &mut self,
         shared: &Shared,
@@ -57,11 +57,11 @@ impl Applied {
         }
     }
 
-    /// Whether the objects have to be applied now. A changed spec is applied at once, and a refused
-    /// object is retried with backoff.
+    /// Whether the group's Kubernetes objects have to be applied now. A changed spec is applied at
+    /// once, and an object that the API server refused is retried with backoff.
     pub fn is_due(&self, observation: &Observation) -> bool {
-        // Retries wait during an election: a webhook may take seconds to refuse an object again,
-        // and clients wait for each reconcile.
+        // Retries are postponed during an election: clients cannot write until it ends, and an
+        // admission webhook may take seconds to refuse the same object again.
         let is_electing = observation.record.as_ref().is_some_and(|it| it.is_under_way());
         let may_retry = !is_electing || observation.election_age >= SLOW_ELECTION_THRESHOLD;
         self.fingerprint != Some(objects::fingerprint(observation))
@@ -80,18 +80,19 @@ impl Applied {
         self.tries.is_some_and(Tries::is_due)
     }
 
-    /// Makes the next reconcile apply the objects.
+    /// Makes the next reconcile apply the group's Kubernetes objects again.
     pub fn expire(&mut self) {
         self.fingerprint = None;
     }
 
-    /// The reason and the message for a new group whose objects cannot be created. A group that
-    /// already serves goes on.
+    /// The reason and message for a new group whose Kubernetes objects cannot be created. Always
+    /// `None` for a group that has already served clients, which keeps running.
     pub fn refusal(&self) -> Option<&(Reason, String)> {
         self.refusal.as_ref()
     }
 
-    /// Creates and updates the objects. Returns why one of them is not as the spec asks.
+    /// Creates and updates the group's Kubernetes objects. Returns an error message if one of them
+    /// was refused, or a volume claim has been missing for too long.
     pub async fn apply(
         &mut self,
         shared: &Shared,
@@ -123,8 +124,8 @@ impl Applied {
             Ok(volumes) => (None, volumes.missing.clone()),
             Err(error) => (Some(error.to_string()), None),
         };
-        // The timer starts again when a claim changes between refused and missing, so that a
-        // refusal does not count towards the timeout for a missing claim.
+        // The timer restarts when the problem changes between a refusal and a missing volume claim,
+        // so that time spent refused does not count towards `CLAIM_TIMEOUT`.
         let is_repeated = self.fingerprint == wanted && self.missing.is_some() == missing.is_some();
         self.tries = match self.tries {
             _ if refused.is_none() && missing.is_none() => None,
@@ -142,9 +143,9 @@ impl Applied {
         error
     }
 
-    /// Whether a spec that says `paused` has other changes, too, which the operator does not carry
-    /// out. It is compared with the spec for which this process last applied objects, or else with
-    /// the generation that an earlier operator reported as observed.
+    /// Whether a paused group has spec changes that wait for the pause to end. The spec is compared
+    /// with the last one that this process applied or, after a restart, by
+    /// `status.observedGeneration`.
     pub fn is_postponed(&self, object: &AvailabilityGroup, group: &Group) -> bool {
         if !group.paused {
             return false;

@@ -1,5 +1,5 @@
-//! Creates the CA and the server certificate of a group. They are issued again only if the
-//! namespace or the host names in the spec change.
+//! Creates the CA and the server certificate of a group. Both are reissued only if the namespace or
+//! the host names in the spec change.
 
 use crate::{
     controller::{

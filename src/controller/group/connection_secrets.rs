@@ -1,8 +1,8 @@
 //! The Secrets from which applications connect (docs/guides/clients.md).
 //!
-//! The reader compares each Secret in the background with what it should hold, and the plan gets a
-//! step for each one that differs. That step reads the Secret again before it writes. A new
-//! password gets into the connection strings only after the primary has accepted it.
+//! A background task compares each Secret with its desired content, and the plan gets a write for
+//! each Secret that differs. The write reads the Secret again first. A new password goes into the
+//! connection strings only after the primary has accepted it.
 
 use crate::{
     api::AvailabilityGroup,
@@ -32,14 +32,14 @@ use std::{
 
 #[derive(Default)]
 pub struct ConnectionSecrets {
-    /// The names in the spec, and those that have left it and are yet to be deleted. `None`: they
-    /// have to be taken from the status.
+    /// The names of the connection Secrets in the spec, and of those that were removed from the
+    /// spec but not deleted yet. `None`: not loaded from the status yet.
     known: Option<BTreeSet<String>>,
-    /// A hash of everything from which the Secrets are made.
+    /// A hash of all inputs of the connection Secrets. A change triggers a new comparison.
     inputs: String,
-    /// The names of the Secrets that the last comparison found outdated.
+    /// The names of the connection Secrets whose content was outdated at the last comparison.
     outdated: Background<BTreeSet<String>>,
-    /// The writer for the steps of this reconcile. `None` unless a Secret is outdated.
+    /// Writes the outdated connection Secrets in this reconcile. `None`: no Secret is outdated.
     writer: Option<Arc<SecretWriter>>,
 }
 
@@ -101,7 +101,7 @@ impl Reader for ConnectionSecrets {
 }
 
 impl ConnectionSecrets {
-    /// `None`: no Secret is outdated.
+    /// The writer for outdated connection Secrets. `None`: no Secret is outdated.
     pub fn writer(&self) -> Option<Arc<SecretWriter>> {
         self.writer.clone()
     }
@@ -123,8 +123,9 @@ fn listed(group: &Group) -> impl Iterator<Item = (&Login, &ConnectionSecret)> {
     group.logins.iter().filter_map(|login| Some((login, login.connection.as_ref()?)))
 }
 
-/// The Secrets that have left the spec and may be deleted. A Secret that a login still names may
-/// hold the only copy of its password, so it is taken out of `known` and stays.
+/// The connection Secrets that were removed from the spec and may be deleted. A Secret that some
+/// login still refers to may hold the only copy of a password, so it is kept, and removed from
+/// `known`.
 fn unused(shared: &Shared, group: &Group, known: &mut BTreeSet<String>) -> BTreeSet<String> {
     let mut unused = known.clone();
     for (_, secret) in listed(group) {
@@ -143,7 +144,9 @@ fn unused(shared: &Shared, group: &Group, known: &mut BTreeSet<String>) -> BTree
     unused
 }
 
-/// Whether applications belong on a group. A stage and its production may name the same Secret.
+/// Whether applications should connect to this group, which is not so for a stage or a retired
+/// group. If a stage and production name the same connection Secret, this decides which group
+/// writes it.
 fn has_users(object: &AvailabilityGroup) -> bool {
     let status = object.status.as_ref();
     let has_data = status.is_some_and(|it| it.databases.iter().any(|database| database.known));
@@ -186,13 +189,14 @@ pub struct SecretWriter {
     groups: Vec<GroupBeside>,
     services: GroupName,
     authorities: String,
-    /// The logins that have the password of `access` on the primary.
+    /// The logins whose current password, as given in `access`, is already set on the primary.
     accepted: BTreeSet<LoginName>,
     has_users: bool,
 }
 
 impl SecretWriter {
-    /// The Secrets that need a step. If a comparison fails, the step meets and reports that error.
+    /// The names of the connection Secrets that have to be rewritten. A Secret that cannot be
+    /// compared is included, so that its write hits the same error and reports it.
     async fn outdated(self: Arc<Self>) -> Option<BTreeSet<String>> {
         let mut names = BTreeSet::new();
         for (login, secret) in listed(&self.group) {
@@ -205,15 +209,16 @@ impl SecretWriter {
 
     async fn is_current(&self, login: &Login, secret: &ConnectionSecret) -> Result<bool, Error> {
         let live = self.kube.get::<Secret>(&self.group.namespace, &secret.name).await?;
-        // The placeholder is used only for a Secret without a password, which is outdated in any
-        // case.
+        // "new" is a placeholder password. It is used only for a Secret that has no password, and
+        // such a Secret is outdated in any case.
         let Some(wanted) = self.wanted(login, secret, live.as_ref(), "new")? else {
             return Ok(true);
         };
         Ok(live.is_some_and(|live| Kube::is_applied(&wanted, &live)))
     }
 
-    /// `new_password` is used if the Secret is the source of its password, and has none.
+    /// Creates or updates the connection Secret `name`. `new_password` is used only if this Secret
+    /// is also the login's password Secret, and has no password yet.
     pub async fn write(&self, name: &str, new_password: &str) -> Result<(), Error> {
         let Some((login, secret)) = listed(&self.group).find(|(_, secret)| secret.name == name)
         else {
@@ -226,7 +231,8 @@ impl SecretWriter {
         }
     }
 
-    /// `None`: the Secret belongs to another group, or no password is known.
+    /// The desired content of a connection Secret. `None`: the Secret belongs to another group, or
+    /// no password is known.
     fn wanted(
         &self,
         login: &Login,
@@ -250,7 +256,8 @@ impl SecretWriter {
             let login = (&login.name, secret);
             connection::secret(&self.group, &self.services, login, password, &self.authorities)
         };
-        // SQL Server may refuse a new password, and the old one then still works.
+        // The Secret keeps the old password until the primary has accepted the new one, because SQL
+        // Server may refuse the new password.
         if login.password_secret.0 != secret.name {
             let password = if is_accepted { given.or(present) } else { present.or(given) };
             return Ok(password.map(with));

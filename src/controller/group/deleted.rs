@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 
-/// The time that the garbage collector of Kubernetes gets before the claims are read.
+/// How long to wait after a group's deletion for Kubernetes to garbage-collect its volume claims.
 const GARBAGE_COLLECTION_DELAY: Duration = Duration::from_secs(5);
 
-/// Reports the deletion of a group. The claims are read first, because they stay after
-/// `--cascade=orphan`.
+/// Emits an event that lists the volume claims and Secrets that were deleted with a group. Each is
+/// looked up first, because `--cascade=orphan` leaves them in place.
 pub fn report(shared: &Shared, group: Option<&Arc<Group>>) {
     let Some(group) = group.filter(|group| group.pods.delete_volumes).cloned() else { return };
     let kube = shared.kube.clone();

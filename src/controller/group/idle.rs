@@ -22,29 +22,31 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 /// How often a reconcile runs for an idle group.
 const IDLE_RECONCILE_INTERVAL: Duration = Duration::from_secs(30);
-/// How often an idle group is reconciled while a failover would not succeed, some work fails, or
-/// the group takes part in an upgrade. A timeout may change the status then, and the short probe
-/// does not show that.
+/// How often an idle group is reconciled while it is not ready for failover, an operation keeps
+/// failing, or it takes part in an upgrade. A timeout may then change the status, which polling the
+/// primary would not detect.
 const DEGRADED_RECONCILE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The short probe that monitors the primary of an idle group.
+/// Polls the primary of an idle group with one cheap query, to detect changes between reconciles.
 pub struct Idle {
     instances: Instances,
     primary: ReplicaName,
-    /// What the short probe answers while nothing changes.
+    /// The result of the polling query while nothing changes: the sequence number, and the counts
+    /// of connected replicas, mirroring connections and online databases.
     expected: [i64; 4],
     /// The longest time until the next reconcile.
     longest: Duration,
 }
 
 impl Idle {
-    /// `None`: the group needs full reconciles, because the short probe would miss a change.
+    /// `None`: the group cannot be idle, because polling only the primary would miss a change.
     pub fn new(
         observation: &Observation,
         instances: Instances,
         may_fail_over: bool,
     ) -> Option<Self> {
-        // A stage has to notice soon if its upgrade is deleted.
+        // A stage whose logon trigger keeps clients out is never idle, because it has to notice
+        // quickly if its `RollingUpgrade` is deleted.
         if observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.stage_fence.is_some()) {
             return None;
         }
@@ -60,8 +62,8 @@ impl Idle {
         })
     }
 
-    /// Whether one small query finds the primary as the last reconcile found it. A busy primary may
-    /// not answer in time, and then counts as changed.
+    /// Whether one cheap query shows the primary unchanged since the last reconcile. A primary that
+    /// is too busy to respond in time counts as changed.
     async fn is_unchanged(&self) -> bool {
         let batch = query(probe::watch_batch(&self.instances.group.name));
         let answer =
@@ -69,9 +71,9 @@ impl Idle {
         matches!(answer, Ok(Ok(answer)) if probe::is_unchanged(&answer, self.expected))
     }
 
-    /// Probes the primary after each `pause`, until a reconcile is due and has a slot under the
-    /// concurrency limit. `None`: the primary or a watched object has changed. `has_work` says
-    /// whether work in the background needs a reconcile.
+    /// Polls the primary after each `pause`, until a reconcile is due and the limit on concurrent
+    /// reconciles admits it. Returns `None` early if the primary or a watched Kubernetes object
+    /// changes. `has_work` says whether a background task needs a reconcile.
     pub async fn wait<'a>(
         &self,
         pause: Duration,
@@ -94,7 +96,8 @@ impl Idle {
             if is_due && let Some(turn) = turn.as_mut().now_or_never() {
                 return Some(turn);
             }
-            // The short probe goes on while the group waits for a reconcile slot.
+            // The primary is still polled while the limit on concurrent reconciles delays this
+            // group.
             if !Box::pin(self.is_unchanged()).await {
                 return None;
             }

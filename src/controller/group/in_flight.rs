@@ -1,9 +1,9 @@
-//! The steps that this process has sent for a group, and what their answers mean for the next
-//! reconciles.
+//! Tracks the plan steps that this process has executed for a group, and what later reconciles need
+//! to know about their results.
 //!
-//! A step is noted before it is sent, because its answer may be lost. The answer may then delay a
-//! repetition, or leave a fact such as a refused login. The next reconcile adds these facts to its
-//! observation. Nothing here outlives the process.
+//! A FAILOVER is noted before it is sent, because the response may be lost. The result of a step
+//! may delay its repetition, or reveal a fact such as a refused login, which the next reconcile
+//! adds to its observation. All of this is kept in memory only.
 
 use crate::{
     controller::execute::RunningStep,
@@ -24,17 +24,16 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// The system views of SQL Server may show the end of PENDING_FAILOVER and the new role at
-/// different moments. They differ by at most this time.
+/// SQL Server's system views may show an instance's new role up to this long after they show the
+/// end of PENDING_FAILOVER.
 const SYSTEM_VIEW_LAG_MARGIN: Duration = Duration::from_secs(2);
 
-/// How long the operator waits before it repeats a step that succeeded, or that was refused and is
-/// still in the plan. The effect of these steps shows later than their statement returns. Zero
-/// means no pause.
+/// The minimum time before a plan step is repeated, for steps whose effect becomes visible only
+/// some time after they return. Zero: the step may be repeated at once.
 const fn pause_after(step: &Step) -> Duration {
     match step {
-        // A role changes moments after the statement has returned. Training courses and tools that
-        // run on real engines repeat SET (ROLE = SECONDARY) in the same way.
+        // A replica's role changes a moment after the statement returns. Tools that run on real SQL
+        // Server instances repeat SET (ROLE = SECONDARY) in the same way.
         Step::Offline { .. }
         | Step::Follow { .. }
         | Step::StartEndpoint { .. }
@@ -46,13 +45,15 @@ const fn pause_after(step: &Step) -> Duration {
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
         Step::FollowEarly { .. } => ROLE_CHANGE_TIMEOUT,
         Step::Checkpoint { .. } => Duration::from_secs(30),
-        // A member joins again because it still waits for a database, and seeding may take long.
+        // The plan repeats a join while the replica still lacks a database. The pause is long,
+        // because seeding that database may take a while.
         Step::Join { .. } | Step::SetSeeding { automatic: false, .. } => Duration::from_secs(60),
         _ => Duration::ZERO,
     }
 }
 
-/// Whether the short probe, which reads only what an election needs, shows the effect of the step.
+/// Whether the effect of a plan step is visible without a full probe of the instance, in the
+/// reduced probe that reads only what an election needs.
 pub const fn shows_early(step: &Step) -> bool {
     step.is_of_elections()
         || matches!(step, Step::StoreSettled { .. } | Step::SetCommitQuorum { .. })
@@ -60,14 +61,13 @@ pub const fn shows_early(step: &Step) -> bool {
 
 #[derive(Default)]
 pub struct InFlight {
-    /// Steps that run longer than the reconcile that sent them.
+    /// Plan steps that were still running when the reconcile that started them ended.
     pub running: Vec<RunningStep<Step>>,
-    /// Steps whose effect shows later than their statement returns, and when the statement
-    /// returned.
+    /// Recently executed plan steps that must not be repeated yet, each with the time it returned.
     accepted: Vec<(Step, Instant)>,
     /// When a statement of an election last succeeded.
     pub last_election_step: Option<Instant>,
-    /// What is known of the last FAILOVER.
+    /// The epoch and the outcome, as far as known, of the last FAILOVER statement.
     failover: Option<FailoverMemo>,
     failover_sent: Option<Instant>,
     /// `Some` once the elected instance has shown PENDING_FAILOVER. The inner value is the moment
@@ -75,27 +75,28 @@ pub struct InFlight {
     pending: Option<Option<Instant>>,
     /// The commit quorum that SQL Server refused last.
     commit_quorum_refused: Option<QuorumRefused>,
-    /// Instances that refused one of Quorate's logins when a step needed it, with the times of the
-    /// first and the last refusal.
+    /// Instances that refused one of Quorate's logins for a statement, with the times of the first
+    /// and the last refusal.
     admin_refused: BTreeMap<ReplicaName, (Instant, Instant)>,
     /// The versions of the password Secrets to which the refusals in `admin_refused` apply.
     passwords: String,
-    /// Replicas that gave up their role and still have sessions from before. The step that ends
-    /// these sessions is repeated until it succeeds.
+    /// Former primaries that may still have client sessions from before their demotion. The
+    /// operator keeps trying to end these sessions until it succeeds.
     staying: BTreeSet<ReplicaName>,
-    /// The epoch in which each instance of format 1 last got SET (ROLE = SECONDARY). Instances of
-    /// later formats store that themselves.
+    /// The epoch in which each instance last ran SET (ROLE = SECONDARY). Only for instances that an
+    /// old Quorate (format 1) set up: newer ones store that epoch themselves.
     followed: BTreeMap<ReplicaName, u64>,
 }
 
 impl InFlight {
-    /// Forgets the steps that may be repeated by now.
+    /// Forgets the executed plan steps whose pause has passed, which allows them to be repeated.
     pub fn expire(&mut self) {
         self.accepted.retain(|(step, at)| at.elapsed() < pause_after(step));
     }
 
-    /// The replicas on which a change of server objects still runs. Server scripts are left out,
-    /// because a script may run for minutes and must not hold up other changes.
+    /// The replicas on which a statement that changes a login, job or other server object is still
+    /// running. Server scripts are left out, because a script may run for minutes and must not hold
+    /// up other changes.
     pub fn changing_objects(&self) -> BTreeSet<ReplicaName> {
         let replica = |running: &RunningStep<Step>| match &running.step {
             Step::Managed { replica, change, .. } if !change.is_script() => Some(replica.clone()),
@@ -104,18 +105,18 @@ impl InFlight {
         self.running.iter().filter_map(replica).collect()
     }
 
-    /// Steps that must not be repeated yet.
+    /// Recently executed plan steps that must not be repeated yet.
     pub fn accepted(&self) -> impl Iterator<Item = &Step> {
         self.accepted.iter().map(|(step, _)| step)
     }
 
-    /// Keeps a step from being repeated before its delay has passed.
+    /// Keeps a plan step from being repeated until its `pause_after` has passed.
     pub fn delay_repetition(&mut self, step: &Step) {
         self.accepted.push((step.clone(), Instant::now()));
     }
 
-    /// Remembers the replicas on which a plan's lanes end sessions, so that later plans repeat that
-    /// step if its lane does not start in this reconcile.
+    /// Remembers the replicas on which the plan ends client sessions, so that later plans retry if
+    /// this reconcile does not get that far.
     pub fn planned(&mut self, plan: &Plan) {
         for step in plan.lanes.iter().flat_map(|lane| &lane.steps) {
             if let Step::EndSessions { replica } = step
@@ -126,10 +127,11 @@ impl InFlight {
         }
     }
 
-    /// Adds to an observation what the instances have refused or left undone.
+    /// Adds the results of earlier statements to the observation: refused logins, a refused commit
+    /// quorum, and former primaries that still have client sessions.
     pub fn add_answers(&mut self, observation: &mut Observation, now: Instant) {
-        // After a change of the Secrets, refusals are forgotten: the instances may accept the new
-        // passwords.
+        // When a password Secret changes, refused logins are forgotten, because the instances may
+        // accept the new password.
         if self.passwords != observation.passwords {
             (self.passwords, self.admin_refused) = (observation.passwords.clone(), BTreeMap::new());
         }
@@ -152,12 +154,13 @@ impl InFlight {
         }
     }
 
-    /// Adds to an observation what has become of the FAILOVER of its election.
+    /// Adds to the observation the outcome, as far as known, of the current election's FAILOVER
+    /// statement.
     pub fn add_failover(&mut self, observation: &mut Observation, now: Instant) {
         let epoch = observation.record.as_ref().map(|record| record.epoch);
         self.failover = self.failover.filter(|memo| epoch.is_some_and(|epoch| memo.epoch >= epoch));
-        // A FAILOVER whose election was given up may still wait for its instance to come back. It
-        // is cancelled here.
+        // A FAILOVER from an abandoned election may still be waiting for an unreachable instance,
+        // so the statement is cancelled here.
         let over = |step: &Step| matches!(step, Step::Failover { epoch: sent, .. } if epoch.is_some_and(|epoch| *sent < epoch));
         self.running.retain(|running| !over(&running.step));
         let elected =
@@ -177,7 +180,8 @@ impl InFlight {
         observation.failover = self.failover;
     }
 
-    /// Notes a FAILOVER before it is sent, because its answer may be lost.
+    /// If `step` is a FAILOVER, notes the attempt before the statement is sent, because the
+    /// response may be lost.
     pub fn sending(&mut self, step: &Step) {
         if let Step::Failover { epoch, .. } = step {
             self.failover = Some(FailoverMemo::new(*epoch, FailoverAnswer::Unknown));
@@ -186,8 +190,9 @@ impl InFlight {
         }
     }
 
-    /// Stores what follows from the answer of a replica to a step. `facts` are from the last probe
-    /// of that replica.
+    /// Records the result of a plan step on a replica: whether to delay a repetition, whether a
+    /// login was refused, and the outcome of a FAILOVER. `facts` are from that replica's last
+    /// probe.
     pub fn answered(
         &mut self,
         step: &Step,
@@ -195,8 +200,9 @@ impl InFlight {
         answer: &Result<(), Error>,
         facts: Option<&Facts>,
     ) {
-        // Error 41104 disappears by itself, or lasts for minutes. Error 988 lasts until a copy is
-        // synchronized again.
+        // These two statements are delayed after a refusal too, because their errors persist: 41104
+        // (the replica is not accepted back yet) may last for minutes, and 988 lasts until a copy
+        // is synchronized again.
         let refused_for_long = matches!(
             (step, answer),
             (Step::Follow { .. } | Step::Checkpoint { .. }, Err(Error::Refused(_)))
@@ -210,8 +216,9 @@ impl InFlight {
             self.last_election_step = Some(Instant::now());
         }
         let sets_them_up = matches!(step, Step::Provision(_) | Step::SetPasswords { .. });
-        // Only the login for elections can lack a permission. If a statement of the administrator
-        // gets that error, the object that it names does not exist.
+        // A permission error counts as a refused login only for election statements, which use the
+        // restricted login `quorate_act`. For the administrator login, the same error means that
+        // the object named in the statement does not exist.
         let is_denied = |error: &Error| {
             error.is_login_refused() || error.is_right_missing() && step.is_of_elections()
         };
@@ -231,7 +238,8 @@ impl InFlight {
                 self.remember_commit_quorum(replica, *value, answer, facts)
             }
             Step::EndSessions { replica } => {
-                // An instance that is primary again keeps its sessions, because they belong there.
+                // `guard::CHANGED` means that the instance is the primary again. Its client
+                // sessions may then stay, so ending them is not retried.
                 if answer.is_ok()
                     || answer.as_ref().is_err_and(|error| error.number() == Some(guard::CHANGED))
                 {
@@ -244,8 +252,8 @@ impl InFlight {
         }
     }
 
-    /// Stores a commit quorum that SQL Server refuses for good. The operator does not ask for it
-    /// again while nothing else changes.
+    /// Remembers a commit quorum that SQL Server has rejected, so that the operator does not retry
+    /// the same value while the primary and the members are unchanged.
     fn remember_commit_quorum(
         &mut self,
         primary: &ReplicaName,
@@ -266,8 +274,8 @@ impl InFlight {
             Some(QuorumRefused { value, primary: primary.clone(), members, why });
     }
 
-    /// Stores what is known of a FAILOVER. If the answer is in doubt or lost, the outcome stays
-    /// unknown.
+    /// Records the result of a FAILOVER statement. After a lost response or an ambiguous error, the
+    /// outcome is recorded as unknown.
     fn remember_failover(&mut self, epoch: u64, answer: &Result<(), Error>) {
         if self.failover.is_some_and(|memo| memo.epoch != epoch) {
             return;

@@ -1,4 +1,5 @@
-//! The loop of one group. Start at [`reconcile`], which calls [`observe`], [`act`] and [`publish`].
+//! The reconcile loop of one group. Start at [`reconcile`], which calls [`observe`], [`act`] and
+//! [`publish`].
 
 pub mod act;
 pub mod answers;

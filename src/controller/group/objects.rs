@@ -1,8 +1,8 @@
 //! Applies the Kubernetes objects of a group.
 //!
 //! The operator's Secret and the Services come first, then the Secrets that pods mount, then the
-//! StatefulSets, so that no pod starts without them. Claims and the backup pod come last, because
-//! nothing else depends on them.
+//! StatefulSets, so that no pod starts before what it needs exists. Volume claims and the backup
+//! pod come last, because nothing else depends on them.
 
 use super::{certificates, rollout, volumes};
 use crate::{
@@ -18,19 +18,20 @@ use crate::{
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
 
-/// Problems that stop no other object, as sentences: refusals of a claim, a Service or the backup
-/// pod, and a claim that does not exist yet.
+/// Messages about problems that do not stop the other Kubernetes objects from being applied: a
+/// refused volume claim, Service or backup pod, and a volume claim that does not exist yet.
 #[derive(Debug, Default)]
 pub struct Volumes {
     pub refused: Option<String>,
     pub missing: Option<String>,
 }
 
-/// Applies all objects of a group. Once the group has served, a refused object holds up only the
-/// objects that need it.
+/// Applies all Kubernetes objects of a group. Once the group has served clients, an object that the
+/// API server refuses blocks only the objects that depend on it.
 ///
 /// Replicas keep their pods until they have left the group. `operator` is the namespace in which
-/// Quorate runs. `undone` gets the objects whose manual edits were reverted.
+/// Quorate runs. `undone` collects the names of Kubernetes objects whose manual edits were
+/// reverted.
 pub async fn apply(
     kube: &Kube,
     observation: &Observation,
@@ -63,10 +64,12 @@ pub async fn apply(
         other => other,
     };
     go_on(kube.create_if_absent(&operator_secret).await)?;
-    // An upgrade may have handed the client Services to the group of the other version.
+    // A staged upgrade may have transferred the client Services from this group to the other one
+    // (production or stage). A Service with another owner is then no error.
     let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
-    // If the status was lost, only the record on the instances shows whether an upgrade has moved
-    // the Services. So the pods of existing volumes start in spite of a taken Service.
+    // If the group's status was lost, only the state stored on the instances shows whether an
+    // upgrade has moved the Services. So a group with existing volumes starts its pods even if
+    // another group owns one of its Services.
     let has_volumes = observation.claims.as_ref().is_some_and(|claims| {
         claim::all(group).iter().any(|claim| claims.contains_key(&claim.name))
     });
@@ -92,8 +95,8 @@ pub async fn apply(
     let mut refused_claims = Vec::new();
     for claim in claim::all(group) {
         match kube.set_class(&group.namespace, &claim).await {
-            // The other claims are usually refused for the same reason, so only the first reason is
-            // quoted.
+            // Further volume claims are usually refused for the same reason, so only the first
+            // reason is quoted.
             Err(Error::Refused(why)) if refused_claims.is_empty() => refused_claims.push(why),
             Err(Error::Refused(_)) => refused_claims.push(format!("{} as well", claim.name)),
             other => volumes.missing = other?.or(volumes.missing),
@@ -107,7 +110,8 @@ pub async fn apply(
     first_refusal.map_or(Ok(volumes), Err)
 }
 
-/// Brings `spec.metadata` to the objects that [`apply`] leaves as they are.
+/// Sets the labels and annotations of `spec.metadata` on the Kubernetes objects that [`apply`]
+/// creates once and never updates.
 pub async fn update_metadata(kube: &Kube, group: &Group) -> Result<(), Error> {
     for object in resources::metadata_of_kept(group) {
         kube.update_metadata(&object).await?;
@@ -149,8 +153,8 @@ async fn pods(
     if group.pods.admin_generated {
         kube.create_if_absent(&admin_secret(kube, observation, random).await?).await?;
     } else {
-        // The pods would get `spec.adminSecret`. Reading it first fails for a Secret that a spec is
-        // not allowed to name.
+        // The result is unused. The read fails if `spec.adminSecret` names a Secret that the group
+        // may not use, which keeps that Secret out of the pods.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
     if group.pods.tls_secret.is_none() {
@@ -161,8 +165,8 @@ async fn pods(
     for set in rollout::stateful_sets(observation, &all) {
         kube.apply_over_edits(&set, undone).await?;
     }
-    // Only pods that the watch has delivered get labels, by their UID. A foreign pod may have the
-    // name of a replica.
+    // Pods are labelled by the UID that the watch reported, not by name alone, because an unrelated
+    // pod may have a replica's name.
     for (name, replica) in &observation.replicas {
         if let Some(uid) = &replica.pod.uid {
             let pod = resources::pod_metadata(group, replica.mode, name, uid);
@@ -220,7 +224,7 @@ fn with_members(group: &Group, members: &BTreeSet<ReplicaName>) -> Group {
     all
 }
 
-/// A text that changes whenever the objects of a group have to change.
+/// A string that changes whenever the group's Kubernetes objects have to be applied again.
 pub fn fingerprint(observation: &Observation) -> String {
     let group = &*desired::for_objects(observation);
     let former = rollout::fingerprint(observation);
@@ -235,12 +239,14 @@ pub fn fingerprint(observation: &Observation) -> String {
     )
 }
 
-/// A checksum of the wanted objects and their live versions. It is equal in every operator process,
-/// as long as nobody has edited the objects. `None`: the watches do not have their versions yet.
+/// A checksum of the group's desired Kubernetes objects and of their versions in the cluster. It
+/// survives an operator restart, and changes when somebody edits one of them. `None`: the watches
+/// have not delivered the versions yet.
 pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
     let group = &*desired::for_objects(observation);
     let live = shared.stores.versions_of(&(group.namespace.clone(), group.name.to_string()))?;
-    // Another version of Quorate may make other objects of the same spec.
+    // Quorate's version is included, because another version may generate different Kubernetes
+    // objects from the same spec.
     let wanted = json!([
         env!("CARGO_PKG_VERSION"),
         fingerprint(observation),

@@ -1,8 +1,9 @@
 //! The first stage of a reconcile: builds the observation, and writes nothing.
 //!
-//! It takes the object from the watch, collects late answers, reads the Secrets and probes the
-//! instances. Meanwhile it reads the object from the API server, so that the record is no older
-//! than the start of the probes. The readers and the timers come last, because they depend on the
+//! This stage takes the `AvailabilityGroup` from the watch cache, collects the results of earlier
+//! statements, reads the Secrets and probes the instances. During the probes it rereads the
+//! `AvailabilityGroup` from the API server, so that the election record is no older than the
+//! probes. Background queries (`readers.rs`) and timers come last, because they depend on the
 //! probes.
 
 use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
@@ -44,7 +45,8 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let watched = watched_object(shared, key, state).await?;
     answers::collect(shared, state).await;
     let (mut instances, mut snapshot) = connect(shared, &watched, state).await?;
-    // Unless the group is idle, the object is read from the API server, because the watch may lag.
+    // Unless the group is idle, the `AvailabilityGroup` is reread from the API server, because the
+    // watch cache may be stale.
     let live = OptionFuture::from(state.idle.is_none().then(|| shared.kube.group(&key.0, &key.1)));
     let ((), live) = tokio::join!(probe(&watched, &instances, &snapshot, state), live);
     let generation = watched.metadata.generation;
@@ -68,8 +70,8 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     Ok(observed)
 }
 
-/// The object as the watch has delivered it, if it is readable and this process holds the leader
-/// Lease.
+/// The `AvailabilityGroup` from the watch cache, if it can be parsed and this operator process
+/// holds the leader Lease.
 async fn watched_object(
     shared: &Shared,
     key: &Key,
@@ -99,7 +101,8 @@ async fn watched_object(
     Ok(object)
 }
 
-/// The object from the API server, unless it was deleted or re-created meanwhile.
+/// The `AvailabilityGroup` as read from the API server. Fails if the group was deleted or
+/// re-created since the watch delivered it.
 fn live_object(
     shared: &Shared,
     answer: Result<Option<AvailabilityGroup>, k8s::Error>,
@@ -116,7 +119,7 @@ fn live_object(
     live.filter(stays).ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))
 }
 
-/// The parsed spec that is in force. `None`: the spec is invalid, and no earlier valid one is
+/// The parsed spec that is in force. `None`: the spec is invalid, and no earlier valid spec is
 /// known.
 async fn spec(
     shared: &Shared,
@@ -141,7 +144,7 @@ async fn spec(
     state.spec.group().cloned()
 }
 
-/// Reads the spec and the Secrets that are needed to log in.
+/// Reads the spec, and the Secrets that are needed to log in to the instances.
 async fn connect(
     shared: &Shared,
     object: &AvailabilityGroup,
@@ -173,7 +176,8 @@ async fn probe(
     state.probes.run(instances, record.as_ref(), snapshot, &mut state.credentials).await;
 }
 
-/// What the object, the watches, the Secrets and the probes say.
+/// Builds the initial observation from the `AvailabilityGroup`, the watch caches, the Secrets and
+/// the probes of the instances.
 fn first_facts(
     shared: &Shared,
     object: &AvailabilityGroup,
@@ -228,8 +232,8 @@ fn first_facts(
 
 async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State) {
     let Observed { observation, object, instances, snapshot } = observed;
-    // The twin's reader runs before the readers of server objects and of backups, so it gets their
-    // answers from the last reconcile.
+    // Reading the twin's state needs facts about server objects and backups, which are read after
+    // it. So their values from the previous reconcile are supplied first.
     state.readers.managed.add_to(observation);
     let is_restoring = state.readers.backups.is_restoring();
     let context = ReadContext {
@@ -249,7 +253,8 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
     observation.respell_logins();
 }
 
-/// Adds what earlier reconciles have left: failures, answers to statements, and the timers.
+/// Adds to the observation what earlier reconciles have recorded: failures, results of statements,
+/// and timers.
 fn add_history(observation: &mut Observation, state: &mut State) {
     let now = Instant::now();
     state.expansion.report_overdue(observation, &mut state.failures);
@@ -258,7 +263,7 @@ fn add_history(observation: &mut Observation, state: &mut State) {
     state.timers.time_replicas(observation, now);
     state.in_flight.add_answers(observation, now);
     state.timers.time_election(observation, &state.probes, now);
-    // This needs the age of the election, so it comes after the timers.
+    // `add_failover` needs the election's age, which `time_election` has just set.
     state.in_flight.add_failover(observation, now);
 }
 

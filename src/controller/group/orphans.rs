@@ -1,5 +1,5 @@
-//! Answers `Failover` and `Backup` objects that name a group which does not exist. No loop of a
-//! group would answer them.
+//! Rejects `Failover` and `Backup` objects that name a nonexistent group. No group's reconcile loop
+//! would ever handle them.
 
 use super::writes::{answered, answered_backup};
 use crate::{
@@ -16,15 +16,17 @@ use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
-/// How often the operator looks for requests that name no existing group.
+/// How often the operator looks for `Failover` and `Backup` objects whose group does not exist.
 const ORPHAN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// A group may still be created this many seconds after its request.
+/// A `Failover` or `Backup` is not rejected until it is this many seconds old, because its group
+/// may be created just after it.
 const GROUP_CREATION_GRACE_SECONDS: i64 = 10;
 
-/// Requests whose status could not be written, by their UID.
+/// The write errors of `Failover` and `Backup` objects whose status could not be updated, by UID.
 type Outages = BTreeMap<Option<String>, ErrorEvents>;
 
-/// Refuses the requests that name no existing group, one after the other. It never returns.
+/// Periodically rejects the `Failover` and `Backup` objects whose group does not exist. Never
+/// returns.
 pub async fn answer(shared: Arc<Shared>) {
     let mut outages = Outages::new();
     loop {
@@ -61,8 +63,8 @@ pub async fn answer(shared: Arc<Shared>) {
     }
 }
 
-/// Refuses a request if its group does not exist. If the status cannot be written, returns the UID
-/// of the request and the history of that error.
+/// Rejects a `Failover` or `Backup` if its group does not exist. If writing the status fails,
+/// returns the object's UID and its write errors so far.
 async fn refuse<K: Kind, S: Serialize>(
     shared: &Shared,
     request: &K,

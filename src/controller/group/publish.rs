@@ -1,5 +1,5 @@
-//! The last stage of a reconcile: reports to users what it observed, in the status and by events
-//! for its changes.
+//! The last stage of a reconcile: writes the group's status, and emits events for changes in the
+//! status.
 
 use super::{
     act::Executed,
@@ -27,8 +27,9 @@ use crate::{
 
 use std::time::Duration;
 
-/// During an election, clients wait for each reconcile. So a status write is postponed for up to
-/// this time if the reason is unchanged, or if the next step of the election is due at once.
+/// Clients cannot write until an election ends, so its reconciles must be fast. They may postpone
+/// the status write for up to this time, if the status reason is unchanged or the next reconcile is
+/// due at once.
 const ELECTION_STATUS_DELAY: Duration = Duration::from_secs(1);
 
 /// Reports a reconcile in the status, the events, the metrics and the log.
@@ -66,7 +67,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
     shared.health.metrics.pass(plan.reason);
 }
 
-/// Writes the status, and sends an event for each change in it.
+/// Writes the group's status, and emits an event for each change from the previous status.
 async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
     let Executed { observation, writes, plan, routed, .. } = executed;
     let report = report::report(observation, plan);
@@ -105,7 +106,7 @@ async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
     state.last_status.set(Some(status));
 }
 
-/// Sends the events of replicas, databases, failovers and updates.
+/// Emits events for changes of replicas and databases, and for finished failovers and updates.
 fn announce_changes<'a>(
     observation: &Observation,
     status: &AvailabilityGroupStatus,
@@ -124,7 +125,7 @@ fn announce_changes<'a>(
     }
 }
 
-/// Sends the events of the twin, of backups and drills, and one when a restore begins or fails.
+/// Emits events about the twin, backups and drills, and when a restore begins or fails.
 fn announce_others(
     observation: &Observation,
     status: &AvailabilityGroupStatus,
@@ -165,8 +166,9 @@ fn announce_warnings(status: &AvailabilityGroupStatus, before: Before<'_>, write
     }
 }
 
-/// Saves the observation, from which `explain --file` can replay the decision. The debug log gets
-/// every observation, and the health port serves those of blocked failovers.
+/// Saves the observation as JSON, from which `explain --file` can replay the decision. The JSON
+/// goes to the debug log and, if a failover is blocked, is also served on the operator's health
+/// port.
 fn store_observation(shared: &Shared, observation: &Observation, blocked: bool) {
     if !blocked && !tracing::enabled!(tracing::Level::DEBUG) {
         return;
@@ -182,9 +184,9 @@ fn store_observation(shared: &Shared, observation: &Observation, blocked: bool) 
     }
 }
 
-/// The status entry for a change of the primary that is complete and was not reported yet,
-/// whichever operator began it. The status shows what was reported, so if this process ends before
-/// that, the next one reports the change.
+/// The new `status.lastFailover`, if a change of primary has completed that the status does not
+/// show yet. Comparing with the status lets a restarted operator report a change that the previous
+/// process began.
 fn changed_primary(
     shared: &Shared,
     observation: &Observation,
@@ -197,8 +199,9 @@ fn changed_primary(
     })?;
     let reported = before.and_then(|status| status.last_failover.as_ref()?.epoch);
     let routed = routed.or(observation.routed.read_write.as_ref()) == Some(record.primary());
-    // A record that was restored from the instances belongs to an earlier `AvailabilityGroup`
-    // object. Its failover was routed long ago, and is not timed.
+    // An election record that was just recovered from the instances belongs to an earlier
+    // `AvailabilityGroup` object. That failover ended long ago, so it is reported without waiting
+    // for, or timing, the routing of clients.
     let restored = observation.record.is_none();
     if reported == i64::try_from(record.epoch).ok() || !(routed || restored) {
         return None;

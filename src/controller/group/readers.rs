@@ -1,4 +1,5 @@
-//! The list of a group's readers.
+//! Lists the `Reader`s of a group: background queries that add facts to the observation, beyond the
+//! probes of the instances.
 
 use super::{
     connection_secrets::ConnectionSecrets,
@@ -19,8 +20,8 @@ use crate::{
     model::Mode,
 };
 
-/// Generates a struct with one field for each reader, and a `Reader` implementation that runs them
-/// all in this order. So no reader can be forgotten.
+/// Generates a struct with one field for each listed `Reader` (a background query), and a `Reader`
+/// implementation that runs them all in the listed order.
 macro_rules! readers {
     ($($name:ident: $reader:ty,)*) => {
         #[derive(Default)]
@@ -49,9 +50,9 @@ readers! {
     log_backups: LogBackups,
     unlisted_logins: UnlistedLogins,
     free_space: FreeSpace,
-    // The next five readers depend on each other in this order. The upgrade and the twin decide the
-    // role of the group. The role decides which server objects are copied and whether backups run.
-    // The backups decide in which databases users are read.
+    // The order of the next five fields matters. `upgrade` and `twin` determine the group's role.
+    // The role determines which server objects are copied (`managed`) and whether `backups` run.
+    // `backups` determines in which databases `users` are read.
     upgrade: UpgradeCheck,
     twin: TwinReader,
     managed: ManagedReader,
@@ -61,7 +62,7 @@ readers! {
     diagnostics: Diagnostics,
     connection_secrets: ConnectionSecrets,
     backup_history: HistorySchedule,
-    // Hibernation stops pods only if no claim is being deleted. So the claims are read last, right
-    // before the decision.
+    // Hibernation stops pods only if no volume claim is being deleted. The claims are read last, so
+    // that this fact is as fresh as possible when the plan is made.
     claims: ClaimReader,
 }

@@ -1,4 +1,4 @@
-//! The loop of one group. Start reading the source here, at [`reconcile`].
+//! The reconcile loop of one group. Start reading the source here, at [`reconcile`].
 
 use super::{act::execute, observe::observe, publish::report, schedule, state::State};
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Returns the pause until the next reconcile.
+/// Runs one reconcile: observe, decide, execute, report. Returns the pause until the next one.
 async fn reconcile(
     shared: &Shared,
     key: &Key,

@@ -43,8 +43,9 @@ pub fn all(
     replicas
 }
 
-/// Whether a pod was created before this `kubectl rollout restart`. The pod may carry a later
-/// restart time, if the watch of its StatefulSet lags.
+/// Whether a pod predates the `kubectl rollout restart` at time `restart`. Times are compared by
+/// order, not equality, because a stale cached StatefulSet may show an earlier restart than the
+/// pod.
 fn is_from_before(pod: &WatchedPod, restart: &str) -> bool {
     let time = |text: &str| text.parse::<jiff::Timestamp>().ok();
     pod.restarted_at.as_deref().is_none_or(|own| match time(own).zip(time(restart)) {
@@ -81,9 +82,9 @@ fn pod_facts(shared: &Shared, name: &ReplicaName, pod: &WatchedPod, state: &Stat
     }
 }
 
-/// Whether the cluster has nodes in another zone than the group's first pod, and the spec allows
-/// pods there. Replicas with rules for node affinity are left out, because the user who wrote the
-/// rules is assumed to know the zones.
+/// Whether the spec would allow pods on a node in a different zone from the group's first pod.
+/// Replicas with node affinity rules are ignored, because whoever wrote the rules is assumed to
+/// have chosen the zones.
 pub fn has_more_zones(
     group: &Group,
     replicas: &BTreeMap<ReplicaName, Replica>,

@@ -22,11 +22,11 @@ use crate::{
 use futures::FutureExt as _;
 use std::time::Duration;
 
-/// Waits for a slot under the concurrency limit for a group's first reconcile. A group that may
-/// need a new primary does not wait.
+/// Waits until the limit on concurrent reconciles admits a group's first reconcile. A group that
+/// may need a new primary does not wait.
 pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> Turn<'a> {
-    // The initial list of pods wakes up every group. That wake-up is dropped, because it would
-    // bypass the limit.
+    // At startup, the initial listing of pods sends every group a wake-up. It is discarded, because
+    // a wake-up bypasses the limit on concurrent reconciles.
     wakeup.notified().now_or_never();
     let record =
         shared.stores.group(key).and_then(|group| stored::record_of(group.0.as_ref().ok()?));
@@ -44,8 +44,9 @@ pub async fn first_turn<'a>(shared: &'a Shared, key: &Key, wakeup: &Wakeup) -> T
     }
 }
 
-/// An idle group is observed through the watch, which may be behind. So a plan that changes
-/// anything is dropped, and the next reconcile reads the object from the API server.
+/// An idle group is reconciled from the watch cache, which may be stale. If the plan would change
+/// anything, this discards the plan and ends the idle state, so that an immediate retry reads the
+/// `AvailabilityGroup` from the API server.
 pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
     let changes = has_work(plan, &state.failures) || state.requeue.reason() != Some(plan.reason);
     match state.idle.take_if(|_| changes) {
@@ -54,9 +55,9 @@ pub fn leave_idle_for(plan: &Plan, state: &mut State) -> Result<(), Undecided> {
     }
 }
 
-/// Notes whether the group is idle now, and returns the pause until the next reconcile. While an
-/// upgrade waits for the twin, the pause is spent here, on relaying the upgrade's progress between
-/// the regions.
+/// Records whether the group is now idle, and returns the pause until the next reconcile. While an
+/// upgrade waits for the twin, this function spends the pause relaying upgrade progress between the
+/// regions, and returns zero.
 pub async fn after(
     shared: &Shared,
     mut executed: Executed,
@@ -66,8 +67,8 @@ pub async fn after(
     let pause = state.requeue.after(&executed.plan, &executed.done);
     let pause = match state.in_flight.last_election_step {
         _ if executed.is_overtaken => MIN_RECONCILE_DELAY,
-        // The last statement of an election usually takes effect within moments, so the pauses
-        // after it begin short and double.
+        // An election's statements usually take effect within moments. Limiting the pause to the
+        // time since the last statement makes polling start fast and slow down by doubling.
         Some(at) if executed.is_electing && !executed.done.failed => {
             pause.min(at.elapsed()).max(MIN_RECONCILE_DELAY)
         }

@@ -1,4 +1,4 @@
-//! What the spec of a group asks for.
+//! Parses and caches the spec of a group.
 
 use crate::{
     api::{self, AvailabilityGroup, InForce},
@@ -11,8 +11,8 @@ use std::{
     sync::Arc,
 };
 
-/// Parses the spec of a group, with the settings of this operator. An invalid part keeps its
-/// settings from `last_valid`.
+/// Parses a group's spec, and adds operator-wide settings such as the init image. For an invalid
+/// part of the spec, the values from `last_valid` are used.
 pub fn desired(shared: &Shared, object: &AvailabilityGroup, last_valid: Option<&str>) -> InForce {
     let mut desired = api::in_force(object, last_valid, &shared.prepare_image);
     if let Some(group) = &mut desired.group {
@@ -31,7 +31,7 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Why the spec of the object is invalid.
+    /// Why the group's spec is invalid. `None`: the spec is valid.
     pub fn error(&self) -> Option<&str> {
         self.error.as_deref()
     }
@@ -44,13 +44,13 @@ impl Spec {
         self.group.as_ref()
     }
 
-    /// The revision of the pod settings that the spec asks for, by replica mode
-    /// ([`crate::resources::revision`]).
+    /// The revision (a hash) of the pod settings that the spec asks for, by replica mode. See
+    /// [`crate::resources::revision`].
     pub fn revisions(&self) -> &BTreeMap<Mode, String> {
         &self.revisions
     }
 
-    /// Parses the spec of the object if it has changed.
+    /// Parses the group's spec again if its generation has changed.
     pub fn read(&mut self, shared: &Shared, object: &AvailabilityGroup) {
         if self
             .group
@@ -69,8 +69,8 @@ impl Spec {
         }
     }
 
-    /// Sets the CAs from the Secrets of the object stores. A change of them restarts pods, like a
-    /// change of the pod settings in the spec.
+    /// Sets the CA certificates that pods need to trust the object stores. Changing the CAs
+    /// restarts the pods, like a change of pod settings in the spec.
     pub fn set_authorities(&mut self, authorities: BTreeSet<String>) {
         if let Some(group) = self.group.take_if(|group| group.pods.store_authorities != authorities)
         {

@@ -1,5 +1,5 @@
-//! Reports why the operator cannot reconcile a group at all: an invalid spec, a newer format, or a
-//! panic.
+//! Reports why the operator cannot reconcile a group at all: an invalid spec, a status written by a
+//! newer Quorate, or a panic.
 
 use super::{
     status::{self, metrics},
@@ -48,16 +48,16 @@ pub async fn too_new(shared: &Shared, object: &Guarded, too_new: TooNew, errors:
     answer_requests(shared, object, Reason::NewerFormat).await;
 }
 
-/// Reports a panic. The rest of the status may be outdated, because no reconcile checks it any
-/// more.
+/// Reports in the group's status that its reconcile loop has panicked. The other status fields are
+/// kept, although nothing updates them any more.
 pub async fn fault(shared: &Shared, key: &Key, why: &str) {
     let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
     refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;
     shared.announce(&object, true, Reason::OperatorFault, why);
 }
 
-/// Tells new `Failover` and `Backup` objects why they wait. A write that fails is repeated by the
-/// next reconcile.
+/// Writes into the status of new `Failover` and `Backup` objects that they are waiting for this
+/// stalled group. A failed write is retried by the next reconcile.
 async fn answer_requests(shared: &Shared, group: &impl Resource, reason: Reason) {
     let namespace = group.namespace().unwrap_or_default();
     let name = group.name_any();
@@ -82,7 +82,8 @@ async fn answer_requests(shared: &Shared, group: &impl Resource, reason: Reason)
     }
 }
 
-/// Replaces the metrics of a group that is not reconciled by those of its conditions.
+/// Publishes only the condition metrics of a group that cannot be reconciled, and removes its other
+/// metrics, which would be stale.
 fn show(shared: &Shared, object: &impl Resource, conditions: &[Condition]) {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();

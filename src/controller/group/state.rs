@@ -1,5 +1,5 @@
-//! What this process keeps about a group between reconciles. Safety does not depend on it: after a
-//! restart the operator probes the instances to find out what earlier statements did.
+//! The in-memory state of a group between reconciles. Safety does not depend on this state: after a
+//! restart, the operator probes the instances to find out what earlier statements did.
 
 use super::{
     apply::Applied, idle::Idle, in_flight::InFlight, readers::Readers, rollout::Rollout,
@@ -16,14 +16,14 @@ use crate::{
     model::ReplicaName,
 };
 
-/// The state of one group's loop. Each field has a type of its own, and only the stages of a
-/// reconcile see all fields.
+/// The in-memory state of one group's reconcile loop. Only the top-level stages of a reconcile get
+/// the whole struct; other code gets single fields.
 #[derive(Default)]
 pub struct State {
-    /// UID of the object to which this state belongs.
+    /// UID of the `AvailabilityGroup` to which this state belongs.
     pub uid: Option<String>,
 
-    // What is observed.
+    // Inputs of the observation.
     pub spec: Spec,
     pub store_secrets: StoreSecrets,
     pub credentials: Credentials,
@@ -31,27 +31,27 @@ pub struct State {
     pub readers: Readers,
     pub timers: Timers,
 
-    // What was done.
+    // Results of the actions of earlier reconciles.
     pub applied: Applied,
     pub expansion: Expansion,
     pub update: Rollout,
     pub in_flight: InFlight,
     pub failures: Failures,
-    /// Messages about refused statements that have no event yet.
+    /// Messages about statements that SQL Server refused, waiting to be emitted as events.
     pub refusals: Vec<String>,
 
-    // What was reported.
+    // The status and the error events that were last published.
     pub last_status: LastStatus,
     pub errors: ErrorEvents,
 
-    // When the next reconcile is due.
+    // Scheduling of the next reconcile.
     pub requeue: Requeue<Reason>,
     pub idle: Option<Idle>,
 }
 
 impl State {
-    /// Cancels the probes of a replica that began before it got a statement, because their results
-    /// would be outdated.
+    /// Called when a statement is sent to a replica or returns. Cancels the replica's running
+    /// probes, because their results may predate the statement.
     pub fn touched(&mut self, replica: &ReplicaName) {
         self.probes.cancel(replica);
         self.readers.users = Users::default();

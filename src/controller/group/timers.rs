@@ -1,5 +1,5 @@
-//! Timers for states such as a silent replica or an open election. The policy has no clock, so it
-//! gets these durations in the observation.
+//! Measures how long states have lasted, such as an unreachable replica or a running election. The
+//! decision code reads no clock, so it gets these durations in the observation.
 
 use crate::{
     controller::connect::probes::Probes,
@@ -16,25 +16,26 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
-/// After a restart of the operator, every timer starts at zero.
+/// The timers of one group. They are kept in memory, and start at zero after an operator restart.
 #[derive(Default)]
 pub struct Timers {
     replicas: BTreeMap<ReplicaName, Box<ReplicaTimers>>,
     suspected: Option<Instant>,
     in_order: Option<Instant>,
-    /// The sum of the end-of-log LSNs of the secondaries, and since when that sum is unchanged.
+    /// The sum of the secondaries' end-of-log LSNs, and when the sum last changed. An unchanged sum
+    /// means that no secondary has received log.
     log: Option<(u128, Instant)>,
-    /// The epoch and the state of the election, whether it starts the endpoint first, and since
-    /// when these are the same.
+    /// The election's epoch, phase and `starts_endpoint_first` flag, and when any of the three last
+    /// changed.
     election: Option<((u64, &'static str, bool), Instant)>,
-    /// An election, the moment when its candidate was first observed as primary, and the
-    /// candidate's sequence number then.
+    /// The current election's epoch, when its candidate was first seen as primary, and the
+    /// candidate's sequence number at that time.
     promoted: Option<(u64, Instant, SequenceNumber)>,
 }
 
 #[derive(Default)]
 struct ReplicaTimers {
-    /// Since when the replica has not answered: on the monotonic clock, and in seconds since 1970.
+    /// Since when the replica has been unreachable: on the monotonic clock, and in Unix seconds.
     silent: Option<(Instant, i64)>,
     rejoining: Option<Instant>,
     /// How long the replica had been rejoining in the last reconcile.
@@ -42,13 +43,14 @@ struct ReplicaTimers {
     incomplete: Option<Instant>,
     unhealthy: Option<Instant>,
     healthy: Option<Instant>,
-    /// The UID of the replica's pod, and when it was first seen. While there is no pod, the
-    /// generation of the spec takes the place of the UID.
+    /// The UID of the replica's pod, and when that pod was first seen. While there is no pod, the
+    /// spec's generation is stored instead of a UID.
     pod: Option<(String, Instant)>,
 }
 
 impl Timers {
-    /// Adds to the observation how long each replica has been silent, rejoining or incomplete.
+    /// Adds to the observation how long each replica has been unreachable, rejoining the group, or
+    /// without a synchronized copy of some database.
     pub fn time_replicas(&mut self, observation: &mut Observation, now: Instant) {
         let on_their_way = on_their_way(observation);
         let incomplete = incomplete(observation);
@@ -65,7 +67,7 @@ impl Timers {
         self.time_health(observation, now);
     }
 
-    /// Sets how long no secondary has received log.
+    /// Adds to the observation the time since any secondary last received log.
     pub fn time_log(&mut self, observation: &mut Observation, now: Instant) {
         let secondaries =
             observation.members().filter(|(_, _, group)| group.role == Role::Secondary);
@@ -86,8 +88,8 @@ impl Timers {
         }
     }
 
-    /// Adds to the observation the age of the election, and how long the primary has been
-    /// suspected.
+    /// Adds to the observation how long the election has been in its current phase, and how long
+    /// the primary has appeared to be lost.
     pub fn time_election(&mut self, observation: &mut Observation, probes: &Probes, now: Instant) {
         let state = observation
             .record
@@ -108,8 +110,8 @@ impl Timers {
         if let Some(record) = &observation.record
             && self.suspected.is_some()
         {
-            // The voters report a lost primary only after the session timeout. That time counts
-            // towards the suspicion.
+            // The voters report a lost primary only after the session timeout. So the time for
+            // which the primary was already unreachable is added, up to that timeout.
             let primary = &record.last().primary;
             let silent_for = observation
                 .replicas
@@ -135,7 +137,7 @@ impl ReplicaTimers {
     }
 
     fn time_silence(&mut self, replica: &mut Replica, at: i64, now: Instant) {
-        // An earlier operator may have reported the silence already.
+        // Keep the `silentSince` from the status, which a previous operator process may have set.
         let first = (now, replica.silent_since.filter(|since| *since <= at).unwrap_or(at));
         self.silent =
             matches!(replica.probe, Probe::Silent { .. }).then(|| self.silent.unwrap_or(first));
@@ -150,8 +152,8 @@ pub(super) fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> D
     timer.map_or(Duration::ZERO, |from| now - from)
 }
 
-/// The election whose candidate is primary but which is not settled yet, and the sequence number of
-/// that primary.
+/// The election's epoch and the new primary's sequence number, if the candidate has been promoted
+/// but the election is not finished yet.
 fn promoted(observation: &Observation) -> Option<(u64, SequenceNumber)> {
     let record = observation
         .record
@@ -174,7 +176,8 @@ fn incomplete(observation: &Observation) -> Vec<ReplicaName> {
         .collect()
 }
 
-/// Members that answer, but do not follow the primary or do not synchronize with it yet.
+/// Replicas that are reachable members of the group, but do not follow the primary or synchronize
+/// with it yet.
 fn on_their_way(observation: &Observation) -> Vec<ReplicaName> {
     let Some(record) = &observation.record else { return Vec::new() };
     let view = View { observation, record };

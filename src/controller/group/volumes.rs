@@ -17,21 +17,22 @@ use tokio::time::Instant;
 
 const EXPANSION_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
-/// Times the expansion of volumes.
+/// Tracks how long a volume expansion has been pending.
 #[derive(Default)]
 pub struct Expansion {
     requested_at: Option<Instant>,
-    /// Since when a volume has been smaller than the spec asks.
+    /// Since when a volume has been smaller than the size in the spec.
     short_since: Option<Instant>,
 }
 
 impl Expansion {
-    /// Notes that a claim has just requested a new size.
+    /// Notes that the operator has just raised the requested size of a volume claim.
     pub fn requested(&mut self) {
         self.requested_at = Some(Instant::now());
     }
 
-    /// Whether it is too early to warn that a volume has not grown.
+    /// Whether an expansion was requested so recently that it is too early to warn about the
+    /// volume's size.
     pub fn is_recent(&self) -> bool {
         self.requested_at.is_some_and(|at| at.elapsed() < EXPANSION_GRACE_PERIOD)
     }
@@ -40,7 +41,8 @@ impl Expansion {
     pub fn report_overdue(&mut self, observation: &Observation, failures: &mut Failures) {
         let shortfall = growth::shortfall(observation);
         let lasting = since(&mut self.short_since, shortfall.is_some(), Instant::now());
-        // While a request is still due, its step reports under the same title.
+        // While a volume claim still has to be resized, the `ResizeClaims` step reports its errors
+        // under the same title. Do not overwrite them.
         if !growth::due(observation).is_empty() {
             return;
         }
@@ -49,7 +51,8 @@ impl Expansion {
     }
 }
 
-/// Refuses to end a pod whose claim has just been deleted, unless another replica has its data.
+/// Fails if the pod's volume claim is being deleted, because deleting the pod would then destroy
+/// the volume. The check is skipped if another replica has the data.
 pub async fn check_stop(
     kube: &Kube,
     observation: &Observation,
@@ -69,9 +72,9 @@ pub async fn check_stop(
     Ok(())
 }
 
-/// Sets the owner references that `storage.deletionPolicy` asks for. The StatefulSets come before
-/// the claims, because their controller would revert the owners. The claims come last, because the
-/// next reconcile judges from them alone whether this step is done.
+/// Sets the owner references that `storage.deletionPolicy` asks for. Each StatefulSet is updated
+/// before its volume claims, or the StatefulSet controller would revert their owners. The claims
+/// come last also because the next reconcile checks only them to see whether the work is done.
 pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Error> {
     let group = &observation.group;
     for name in resources::generated_secrets(group) {
@@ -95,9 +98,9 @@ pub async fn set_owners(kube: &Kube, observation: &Observation) -> Result<(), Er
     Ok(())
 }
 
-/// Refuses claims that belong to another group, and a change of `storage.log` that would leave
-/// existing volumes without their log files. The CRD cannot check that, because the
-/// `AvailabilityGroup` may be newer than its volumes.
+/// Fails if a volume claim belongs to another group, or if adding or removing `storage.log` would
+/// leave existing volumes without their log files. CRD validation cannot catch the latter, because
+/// a new `AvailabilityGroup` may reuse old volumes.
 pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
     let label = (resources::GROUP, group.name.as_str());
     for (mode, settings) in &group.pods.by_mode {

@@ -38,14 +38,15 @@ use k8s_openapi::{
 use serde_json::json;
 use std::fmt::Display;
 
-/// Executes the steps that write to Kubernetes.
+/// Executes the plan steps that write to Kubernetes.
 #[derive(Clone)]
 pub struct KubeWriter {
     kube: Kube,
     nodes: Cache<Node>,
-    /// The object as it was read last. After the record was written, this is the new version.
+    /// The latest known version of the `AvailabilityGroup`. [`Self::record`] replaces it after each
+    /// write.
     pub object: AvailabilityGroup,
-    /// The `Failover` objects that the operator is serving.
+    /// The `Failover` objects that the operator is currently handling.
     requests: Vec<Failover>,
     /// The `Backup` objects that are not finished.
     backups: Vec<Backup>,
@@ -66,9 +67,9 @@ impl KubeWriter {
         }
     }
 
-    /// Writes the election record, the upgrade or the hibernation phase into the status. The API
-    /// server refuses the write if the object has changed since it was read. `None`: the step is
-    /// none of these.
+    /// Writes the election record, the upgrade or the hibernation phase into the group's status.
+    /// The API server refuses the write if the `AvailabilityGroup` has changed since it was read.
+    /// `None`: `step` is not such a write.
     pub async fn record(&mut self, step: &Step) -> Option<Result<(), Error>> {
         let written = match step {
             Step::Record(record) => self.kube.record(&self.object, record).await,
@@ -83,7 +84,8 @@ impl KubeWriter {
         Some(written.map(|object| self.object = object))
     }
 
-    /// Executes a Kubernetes step that [`Self::record`] does not handle.
+    /// Executes a plan step that writes to Kubernetes, other than the status writes of
+    /// [`Self::record`].
     pub async fn step(&self, step: &Step, observation: &Observation) -> Result<(), Error> {
         let group = &*desired::for_objects(observation);
         match step {
@@ -190,7 +192,8 @@ impl KubeWriter {
                 self.announce(*reason, message);
                 Ok(())
             }
-            // The record and the steps for instances never get here.
+            // Not reached: `record` handles the group's status, and SQL statements are executed
+            // elsewhere.
             other => Err(Error::Retry(format!("{} is not a Kubernetes step", other.name()))),
         }
     }
@@ -207,7 +210,8 @@ impl KubeWriter {
         answers.into_iter().try_for_each(|answer| answer.map(drop))
     }
 
-    /// Announces the copies that a finished restore Job has dropped, or has left to seeding.
+    /// Emits events for the database copies that a finished restore Job has dropped, and for
+    /// replicas that will be seeded because their restore failed.
     fn announce_restore(&self, observation: &Observation) {
         let Some(done) = backup::restore::done(observation) else { return };
         if let Some(dropped) = &done.dropped {
@@ -219,8 +223,8 @@ impl KubeWriter {
         }
     }
 
-    /// Points the Services for writers at this pod. A Service that cannot be changed holds up none
-    /// of the other Services.
+    /// Points the Services that select the primary at the pod of replica `to`. If one Service
+    /// cannot be updated, the others are still updated.
     async fn route(
         &self,
         observation: &Observation,
@@ -232,7 +236,7 @@ impl KubeWriter {
         let own = self.kube.route(&read_write, |owner| owner.is_none_or(|it| it == name)).await;
         let mut others = Vec::new();
         if let Some(traffic_name) = desired::traffic_name(observation) {
-            // A missing Service is not created here. Applying the objects re-creates it, and
+            // A missing Service is not created here. `objects::apply` re-creates it, and also
             // reports a Service that belongs to another group.
             let service = resources::route_writers(group, traffic_name, to, writers(observation));
             others.push(self.kube.route(&service, |owner| owner == Some(name)).await.map(drop));
@@ -260,14 +264,15 @@ impl KubeWriter {
         }
     }
 
-    /// Sends an event with a reason of backups or twins.
+    /// Emits an event about the group. Unlike `announce`, it accepts any type of reason, such as
+    /// those for backups and twins.
     pub fn event(&self, severity: Severity, reason: impl Display, message: &str) {
         self.kube.announce(&self.object, self.wall, severity != Severity::Note, reason, message);
     }
 }
 
-/// The status of a `Failover` with this answer: the epoch of its election, whether it ended and
-/// how, and the reason.
+/// Builds the status of a `Failover` object. `epoch` is that of its election. `finished` is `None`
+/// while the failover runs, and then says whether it succeeded.
 pub fn answered(
     request: &Failover,
     epoch: Option<u64>,
@@ -287,7 +292,8 @@ pub fn answered(
     }
 }
 
-/// The status of a `Backup` with this answer.
+/// Builds the status of a `Backup` object from the outcome of its Job. `outcome` is `None` until
+/// the Job has ended.
 pub fn answered_backup(
     request: &Backup,
     outcome: Option<&JobOutcome>,
@@ -322,7 +328,8 @@ pub fn answered_backup(
     }
 }
 
-/// The conditions of a request. `finished` says whether it has succeeded.
+/// The conditions of a `Failover` or `Backup` object. `finished` is `None` while it runs, and then
+/// says whether it succeeded.
 fn conditions(finished: Option<bool>, reason: impl Display, message: &str) -> Vec<Condition> {
     let kind = |kind, holds| condition(kind, holds, &reason, message);
     let mut wanted = vec![

@@ -15,11 +15,13 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use serde_json::json;
 use std::{collections::BTreeMap, time::Duration};
 
-/// The delay before a refused dry run is repeated.
+/// The delay before the dry run of creating a pod is repeated, after the API server refused the
+/// pod.
 const REFUSED_POD_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// Tests the spec's pod settings while pods are outdated. If they are refused, the StatefulSet
-/// keeps the previous settings, with which it can still replace a lost pod.
+/// During a rolling update, tests in a dry run whether the API server admits pods with the new
+/// settings. If not, the StatefulSet keeps the previous settings, so that it can still replace a
+/// lost pod.
 #[derive(Default)]
 pub struct Admission {
     generation: i64,
@@ -52,13 +54,14 @@ impl Reader for Admission {
                 let namespace = group.namespace.clone();
                 async move {
                     for (name, wanted, replica) in sets {
-                        // The real pod will have an owner, and policies may ask for one.
+                        // The dry-run pod gets the StatefulSet as its owner, like a real pod,
+                        // because admission policies may require an owner.
                         let present = kube.get::<StatefulSet>(&namespace, &name).await.ok()??;
                         let uid = json!({ "metadata": { "uid": present.metadata.uid } });
                         let set = resources::merged(wanted, uid);
                         let pod = resources::pod_of(&set, replica.as_str());
-                        // A dry run without a verdict is not reported here. The step that deletes
-                        // the pod reports that error.
+                        // If the dry run itself fails, nothing is reported here. `check_successor`
+                        // hits the same error before a pod is deleted, and reports it.
                         if let Some(why) = kube.refusal_of(&pod).await.ok()? {
                             return Some(Some(why));
                         }
@@ -77,8 +80,9 @@ impl Reader for Admission {
     }
 }
 
-/// Refuses to delete a pod that its StatefulSet could not create again. While clients wait for a
-/// primary, only a refusal holds the deletion up, and not the lack of an answer.
+/// Fails if a dry run shows that the StatefulSet could not re-create the pod after its deletion. If
+/// the dry run itself fails, the deletion is blocked only while the group has a primary: without
+/// one, recovery is more urgent.
 pub async fn check_successor(
     kube: &Kube,
     observation: &Observation,

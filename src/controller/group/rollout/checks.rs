@@ -1,4 +1,5 @@
-//! Follows the Jobs that try new settings before a pod restarts with them.
+//! Tracks the check Jobs, which test a new image or new scheduling settings before a pod restarts
+//! with them.
 
 use crate::{
     controller::{
@@ -15,14 +16,15 @@ use std::{collections::BTreeMap, time::Duration};
 /// How often the operator reads the check Jobs that still run.
 const CHECK_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What one check Job tests: the new image on a node, or the placement of a replica mode.
+/// What one check Job tests: the new image on one node, or whether a pod of one replica mode (such
+/// as synchronous) can be scheduled.
 pub trait Subject: Clone + Ord + Send + Sync + 'static {
-    /// The part of the spec whose change repeats the checks.
+    /// The part of the spec that is tested. When its value changes, the check Jobs run again.
     type Of: Default + PartialEq;
 
     fn of(group: &Group) -> Self::Of;
 
-    /// The name of the Job.
+    /// The name of the check Job for this node or replica mode.
     fn job(&self, of: &Self::Of, group: &Group) -> String;
 
     /// The result of the check, from the state of its Job. `None`: there is no such Job.
@@ -32,13 +34,14 @@ pub trait Subject: Clone + Ord + Send + Sync + 'static {
     fn answers(update: &mut UpdateFacts) -> &mut BTreeMap<Self, ImageCheck>;
 }
 
-/// The results of the check Jobs for the present spec.
+/// The results of the Jobs that test the current spec's image or scheduling settings.
 pub struct Checks<S: Subject> {
     of: S::Of,
     known: BTreeMap<S, ImageCheck>,
-    /// The names of check Jobs for earlier specs, which may still wait for an image or a node.
+    /// The names of check Jobs for earlier specs. They have to be deleted, because they may still
+    /// be waiting for an image or a node.
     old: Vec<String>,
-    /// The background task that deletes the Jobs for earlier specs.
+    /// The background task that deletes the check Jobs in `old`.
     deletion: Option<Task<()>>,
     asked: Background<BTreeMap<S, Option<ImageCheck>>>,
 }
@@ -67,7 +70,8 @@ impl<S: Subject> Reader for Checks<S> {
 }
 
 impl<S: Subject> Checks<S> {
-    /// Notes that the operator has created the check Job for a subject, or was refused.
+    /// Records the result of creating the check Job for a node or replica mode: running, or refused
+    /// by the API server.
     pub fn began(&mut self, subject: S, created: &Result<(), Error>) {
         let state = match created {
             Ok(()) => ImageCheck::Runs(String::new()),
@@ -81,8 +85,8 @@ impl<S: Subject> Checks<S> {
         }
     }
 
-    /// Deletes the Jobs for earlier specs in the background. A Job that cannot be deleted ends by
-    /// itself.
+    /// Deletes the check Jobs for earlier specs in the background. Errors are ignored, because
+    /// these Jobs end by themselves.
     pub fn delete_old_jobs(&mut self, kube: &Kube, group: &Group) {
         if self.old.is_empty() {
             return;
@@ -97,7 +101,7 @@ impl<S: Subject> Checks<S> {
         }));
     }
 
-    /// Asks in the background for the results of Jobs that still run.
+    /// Polls the running check Jobs in the background, and stores their results.
     async fn ask(&mut self, kube: &Kube, group: &Group) {
         if self.of != S::of(group) {
             let old = std::mem::take(&mut self.known)

@@ -23,7 +23,7 @@ const BROKEN: [&str; 7] = [
     "RunContainerError",
 ];
 
-/// The image is checked once for each node, so the subject is the name of the node.
+/// The image is checked once on each node. This `String` is the node's name.
 impl Subject for String {
     /// `spec.image`, and the value of `spec.update.restart`.
     type Of = (String, Option<String>);
@@ -45,13 +45,13 @@ impl Subject for String {
     }
 }
 
-/// What a Job says about the image. `None`: there is no such Job.
+/// The result of the image check, from the state of its Job. `None`: the Job does not exist.
 fn state(job: JobView) -> Option<ImageCheck> {
     Some(match job {
         JobView::Absent => return None,
         JobView::Complete(output, _) => ImageCheck::Works(version(&output)),
-        // A `sqlservr` that ignores the request for its version asks for the licence agreement
-        // instead. That also proves that the image runs.
+        // If `sqlservr` ignores the request to print its version, it asks for the licence agreement
+        // instead. That output also proves that the image runs.
         JobView::Failed(output) if output.contains("End-User License Agreement") => {
             ImageCheck::Works(String::new())
         }
@@ -73,8 +73,8 @@ fn of_pod(pod: &Pod) -> ImageCheck {
     }
 }
 
-/// The version in what `sqlservr` prints about itself. Its first section has a line
-/// `Version 16.0.4225.2` (SQL Server docs, "Deploy and connect to SQL Server Linux containers").
+/// Parses the version from the output of `sqlservr`, whose first section has a line like `Version
+/// 16.0.4225.2` (SQL Server docs, "Deploy and connect to SQL Server Linux containers").
 fn version(output: &str) -> String {
     let mut versions = output.lines().filter_map(|line| line.trim().strip_prefix("Version "));
     versions.next().unwrap_or_default().trim().into()

@@ -1,8 +1,9 @@
-//! The facts about a rolling update of a group's pods.
+//! Tracks the state of a rolling update of a group's pods.
 //!
-//! While all pods are healthy and have the same settings, these become the previous settings, and
-//! are stored in an annotation of the StatefulSet. After a change of the spec, a pod that is
-//! re-created unexpectedly gets the previous settings, until another pod has proven the new ones.
+//! Whenever all pods are healthy and have the same settings, those settings are saved in an
+//! annotation of the StatefulSet as the "previous pod settings". After a spec change, a pod that is
+//! re-created unexpectedly gets the previous settings, until another pod has run successfully with
+//! the new ones.
 
 pub mod admission;
 pub mod checks;
@@ -35,16 +36,18 @@ const PREVIOUS_SETTINGS_TITLE: &str = "reading or storing the previous pod setti
 /// The state of the rolling update of one group's pods.
 #[derive(Default)]
 pub struct Rollout {
-    /// The spec at the last time when all pods were healthy and had the same settings. Without an
-    /// update it is the present spec.
+    /// The spec at the last time when all pods were healthy and had the same settings. It differs
+    /// from the current spec only during a rolling update.
     settled: Option<Arc<Group>>,
-    /// Whether this process has read the previous pod settings from the annotation.
+    /// Whether this process has read the previous pod settings from the StatefulSet's annotation.
     has_recalled: bool,
-    /// The attempts to store the previous pod settings in the annotation. `None`: they are stored.
+    /// The attempts to save the previous pod settings in the StatefulSet's annotation. `None`:
+    /// there is nothing to save.
     unsaved: Option<Tries>,
-    /// The UID of the StatefulSet that has the annotation.
+    /// The UID of the StatefulSet whose annotation stores the previous pod settings.
     set: Option<String>,
-    /// Whether the StatefulSet of each mode had the previous pod settings after the last reconcile.
+    /// For each replica mode, whether the StatefulSet's pod template still had the previous pod
+    /// settings after the last reconcile.
     had_former: BTreeMap<Mode, bool>,
 }
 
@@ -58,8 +61,8 @@ impl Rollout {
         self.has_recalled
     }
 
-    /// The facts about the update for the observation. The timers add how long the group has been
-    /// healthy.
+    /// The state of the rolling update, for the observation. `Timers` later adds how long the group
+    /// has been healthy.
     pub fn facts(&self, object: &AvailabilityGroup, group: &Group, wall: Timestamp) -> UpdateFacts {
         let reported = object.status.as_ref().and_then(|status| status.update.as_ref());
         let failed = reported.and_then(|reported| {
@@ -92,8 +95,9 @@ impl Rollout {
         }
     }
 
-    /// Compares the pods with the settings that the spec asks for, and with those that all pods had
-    /// before. A pod from an older version of Quorate is compared by its image only.
+    /// Sets `outdated` on pods that need a restart, and `former` on pods that still have the
+    /// settings from before the update. A pod from an older Quorate has no revision label, so its
+    /// image is compared instead.
     pub fn compare(
         &self,
         replicas: &mut BTreeMap<ReplicaName, Replica>,
@@ -112,7 +116,8 @@ impl Rollout {
             pod.outdated = differs || pod.old_certificate || pod.awaits_restart;
         }
         let is_due = replicas.values().any(|replica| replica.pod.outdated);
-        // Without an update, the previous settings are the present ones, and are not compared.
+        // Pods are compared with the previous settings only during an update: when a pod is
+        // outdated, or the spec differs from those settings.
         let former = self.settled_pods().filter(|former| is_due || differs(group, former));
         let former = former.map(|former| with_former(group, former));
         for replica in replicas.values_mut().filter(|replica| replica.pod.exists) {
@@ -121,8 +126,8 @@ impl Rollout {
         }
     }
 
-    /// Reads the previous pod settings once for each process. If the StatefulSet was re-created,
-    /// notes that they have to be stored again.
+    /// Loads the previous pod settings from the StatefulSet's annotation, once after the operator
+    /// starts. If the StatefulSet was re-created, schedules writing the annotation again.
     pub async fn recall(&mut self, shared: &Shared, group: &Group, failures: &mut Failures) {
         let kube = &shared.kube;
         let set = shared.stores.set(&group.namespace, &group.name.stateful_set(Mode::Synchronous));
@@ -138,8 +143,8 @@ impl Rollout {
         }
     }
 
-    /// Stores the previous pod settings when they have changed. The next process needs them even if
-    /// the spec changes while no operator runs.
+    /// Saves the previous pod settings in the StatefulSet's annotation if they have changed. The
+    /// next operator process needs them if the spec is edited while no operator runs.
     pub async fn store(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
         if self.has_recalled
             && let Some(tries) = self.unsaved.filter(|tries| tries.is_due())
@@ -172,9 +177,9 @@ impl Rollout {
         Ok(())
     }
 
-    /// Takes the present settings as the previous ones while all pods have them and are healthy.
-    /// During an update, that happens as soon as the primary has the new settings, because a
-    /// replica with an older version could not follow it.
+    /// Makes the current pod settings the new baseline (the "previous settings") once all pods have
+    /// them and are healthy. During an update, the baseline moves as soon as the primary has the
+    /// new settings, because a replica with an older SQL Server could not follow that primary.
     pub fn remember(&mut self, observation: &Observation, spec: Option<&Arc<Group>>) {
         let is_settled = observation.update.former.is_none();
         self.had_former = template::by_mode(observation)
@@ -191,8 +196,8 @@ impl Rollout {
         let primary = record.and_then(|record| observation.replicas.get(record.primary()));
         let has_new = |primary: &Replica| primary.facts().is_some() && primary.pod.is_updated();
         if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
-            // The annotation is written only for settings that restart a pod. Changed labels, for
-            // example, do not.
+            // The StatefulSet's annotation is rewritten only for a change that needs a pod restart,
+            // and not, for example, for new labels.
             if self.settled_pods().is_none_or(|former| differs(&observation.group, former)) {
                 self.unsaved = Some(Tries::first());
             }
@@ -202,7 +207,8 @@ impl Rollout {
     }
 }
 
-/// Whether a pod with former settings would have to restart, or names another admin Secret.
+/// Whether the spec differs from the `former` pod settings in a way that needs a pod restart, or
+/// names another admin Secret.
 fn differs(group: &Group, former: &Pods) -> bool {
     former.admin_secret != group.pods.admin_secret
         || *former != group.pods && {
@@ -212,18 +218,19 @@ fn differs(group: &Group, former: &Pods) -> bool {
         }
 }
 
-/// Identifies the settings that the spec asks for on a pod.
+/// The revision (a hash) of the settings that the spec asks for on this pod.
 pub fn revision_of(group: &Group, pod: &ReplicaName) -> String {
     group.replicas.get(pod).map(|mode| resources::revision(&group.pods, *mode)).unwrap_or_default()
 }
 
-/// Whether a group restarts pods, or would if `--updates-at-once` allowed it. A group that waits
-/// for anything else does not count against that limit.
+/// Whether a group is restarting pods for an update, or would if `--updates-at-once` allowed it. A
+/// group whose update waits for anything else does not count against `--updates-at-once`.
 pub fn wants_restart(observation: &Observation, last: Option<Reason>) -> bool {
     !last.is_some_and(waits) && is_under_way(observation)
 }
 
-/// Whether a group with this reason waits for a person, a window or other work.
+/// Whether this status reason means that the group's update is waiting for a person, a maintenance
+/// window or other work.
 fn waits(last: Reason) -> bool {
     last.has(Effect::YieldsUpdate)
         || matches!(last.severity(), Severity::Stalled | Severity::Blocked)
@@ -255,7 +262,8 @@ pub fn stateful_sets(observation: &Observation, group: &Group) -> Vec<Value> {
     template::by_mode(observation).into_iter().flat_map(of_mode).collect()
 }
 
-/// A text that changes when [`stateful_sets`] do, although the spec stays the same.
+/// A string that changes whenever the result of [`stateful_sets`] changes without a change of the
+/// spec, as for hibernation.
 pub fn fingerprint(observation: &Observation) -> String {
     format!(
         "{:?}/{:?}/{:?}",
@@ -265,7 +273,8 @@ pub fn fingerprint(observation: &Observation) -> String {
     )
 }
 
-/// A copy of `group` with the previous values of those settings that restart a pod.
+/// A copy of `group` in which the settings that need a pod restart are taken from `former`. All
+/// other settings keep their current values.
 fn with_former(group: &Group, former: &Pods) -> Group {
     let mut group = group.clone();
     let mut pods = former.clone();

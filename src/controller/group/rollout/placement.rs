@@ -1,5 +1,5 @@
-//! Tests with a Job whether a pod with a new placement is admitted and gets a node, before a
-//! replica restarts with that placement.
+//! Uses a Job to test whether a pod with new scheduling settings is admitted and gets a node,
+//! before a replica restarts with those settings.
 
 use super::checks::{Subject, fails};
 use crate::{
@@ -13,16 +13,16 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The scheduler's words for a node that matches, but is occupied by other pods. The replica's
-/// present pod may be one of those.
+/// Parts of scheduler messages that mean that a suitable node is occupied by other pods. This does
+/// not fail the check, because the replica's current pod may be the one in the way.
 const TAKEN: [&str; 3] = ["Insufficient ", "Too many pods", "anti-affinity"];
-/// SQL Server needs more bytes of memory than this. A check that asks for less does not have the
-/// size of a replica.
+/// SQL Server needs more memory than this. A check pod that requests less is a small placeholder,
+/// not a pod of a replica's size.
 const MIN_REPLICA_MEMORY_BYTES: f64 = 1e9;
 
-/// Placement is checked once for each replica mode.
+/// Pod scheduling is checked once for each replica mode, such as synchronous or asynchronous.
 impl Subject for Mode {
-    /// The generation of the spec.
+    /// The spec's `metadata.generation`: every edit of the spec repeats the check.
     type Of = i64;
 
     fn of(group: &Group) -> i64 {
@@ -41,13 +41,14 @@ impl Subject for Mode {
         Some(match job {
             JobView::Absent => return None,
             JobView::Failed(why) if why.contains("longer than specified deadline") => fails(why),
-            // The pod got a node. Whether its image runs is tested by the image check.
+            // Even a failed Job proves that its pod was scheduled. The image is tested separately.
             JobView::Complete(..) | JobView::Failed(_) => ImageCheck::Works(String::new()),
             JobView::Running(Err(refused)) if refused.is_empty() => ImageCheck::Runs(refused),
             JobView::Running(Err(refused)) if refused.contains("no PriorityClass with name") => {
                 fails(refused)
             }
-            // A quota or a policy may refuse the Job's pod and still admit the pod of a replica.
+            // The check is inconclusive: a quota or an admission policy may refuse the Job's pod
+            // and still admit a replica's pod.
             JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
             JobView::Running(Ok(pod)) => of_pod(&pod),
         })
@@ -78,7 +79,7 @@ fn memory(pod: &Pod) -> Option<f64> {
     quantity::parse(&server(pod)?.resources.as_ref()?.requests.as_ref()?.get("memory")?.0)
 }
 
-/// The Job that tries the placement of a mode.
+/// The Job that tests whether a pod of this replica mode can be scheduled.
 pub fn job(group: &Group, mode: Mode, known: &Cache<Node>) -> Value {
     let fits_no_node = group.pods.by_mode.get(&mode).is_some_and(|settings| {
         let selector = resources::node_selector(settings);

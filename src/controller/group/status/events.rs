@@ -10,8 +10,8 @@ use crate::{
 
 const OTHER_QUORUM: &str = "spec.requiredSynchronizedSecondariesToCommit sets another";
 
-/// What happened between two statuses of a group, in the order in which people read it. `new` names
-/// replicas that have just joined, and therefore do not count as returning.
+/// The events for the differences between two statuses of a group, in the order to emit them. `new`
+/// names the replicas that have just joined, which get no `Rejoined` event.
 pub fn between(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
@@ -57,9 +57,9 @@ pub fn between(
     events
 }
 
-/// The events for new passwords that have reached every replica. A Secret also gets a new version
-/// when only a label changes, so `is_present` says whether an earlier version of the Secret had the
-/// same password.
+/// The events for new passwords that have reached every replica. A Secret's version also changes
+/// when only a label does, so `is_present(login, old_version)` is used to skip Secrets whose
+/// password is unchanged.
 pub fn passwords(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
@@ -77,7 +77,8 @@ pub fn passwords(
     changed.map(|it| (Reason::PasswordChanged, message(it))).collect()
 }
 
-/// The event for a rolling update that has just ended, with how long its parts took.
+/// The event for a rolling update that has just ended, with its duration and that of the
+/// switchover.
 pub fn completed(
     before: &AvailabilityGroupStatus,
     after: &AvailabilityGroupStatus,
@@ -91,8 +92,8 @@ pub fn completed(
     let revision =
         observation.record.as_ref().map(|record| revision_of(&observation.group, record.primary()));
     let is_reverted = revision.is_some() && revision == update.from_revision;
-    // Pods that were outdated in the last status have not restarted, so the change of the spec was
-    // reverted.
+    // The update ended although pods were still outdated, so the spec change was reverted before
+    // they restarted. No event is emitted.
     if !update.pods.is_empty() && (is_reverted || update.from_revision.is_none()) {
         return None;
     }
@@ -150,8 +151,8 @@ fn replicas(
         };
         match old {
             _ if !is_member(replica) => {}
-            // A replica that was unreachable may have been a member before. Only a replica without
-            // a previous status, or with role NONE, counts as added.
+            // Only a replica that had no status or had role NONE is reported as added. A replica
+            // that was unreachable may have been a member all along.
             old if old.is_none_or(|old| self::role(old) == "NONE") => {
                 events.push((
                     Reason::ReplicaAdded,
@@ -185,7 +186,7 @@ fn is_member(replica: &ReplicaStatus) -> bool {
     matches!(role(replica), "PRIMARY" | "SECONDARY" | "RESOLVING")
 }
 
-/// The commit quorum in force: `1`, or the first number of `0 -> 1`.
+/// The commit quorum in effect. `status.quorum` is either one number, or `current -> desired`.
 fn in_force(status: &AvailabilityGroupStatus) -> Option<&str> {
     status.quorum.as_deref()?.split(' ').next()
 }

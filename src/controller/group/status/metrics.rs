@@ -1,5 +1,4 @@
-//! The numbers about a group that the metrics show: its status, and how far its secondaries are
-//! behind.
+//! Builds a group's Prometheus metrics from its status and the lag of its secondaries.
 
 use crate::{
     api::{
@@ -20,8 +19,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 /// SQL Server gives the lengths of its queues in KiB.
 const KIB: f64 = 1_024.0;
 
-/// The metrics of the conditions alone. A group that the operator does not reconcile gets no other
-/// metrics, because the rest of its status is outdated.
+/// The metrics for a group's conditions. A group that the operator does not reconcile gets only
+/// these metrics, because the rest of its status is outdated.
 pub fn of_conditions(conditions: &[Condition], wall: Timestamp) -> Vec<Sample> {
     let known = conditions.iter().filter(|condition| holds(condition).is_some());
     let conditions = known.map(|condition| {
@@ -51,7 +50,8 @@ pub fn samples(
     samples.extend(twin::report(observation).iter().flat_map(of_twin));
     let primary = status.primary.as_ref().and_then(|name| ReplicaName::new(name).ok());
     let facts = primary.as_ref().and_then(|primary| observation.member(primary));
-    // Only a primary that answers knows who follows it.
+    // Only the primary knows which replicas are connected and synchronized, so these metrics are
+    // omitted while the primary is unreachable.
     let is_known = primary.is_none() || facts.is_some();
     for replica in status.replicas.iter().filter(|_| is_known) {
         let is_primary = status.primary.as_ref() == Some(&replica.name);
@@ -125,7 +125,7 @@ fn of_twin(report: &TwinReport) -> Vec<Sample> {
     samples
 }
 
-/// The metrics of each replica that do not need an answer from the primary.
+/// The per-replica metrics that are available even while the primary is unreachable.
 fn of_replicas(observation: &Observation) -> Vec<Sample> {
     let mut samples = Vec::new();
     for (name, replica) in &observation.replicas {

@@ -1,4 +1,4 @@
-//! Translates the report of a reconcile into the status that users see.
+//! Builds the `AvailabilityGroup` status from the outcome of a reconcile.
 
 pub mod events;
 pub mod metrics;
@@ -43,11 +43,11 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// The status that this process has written last. It is newer than what a watch may have delivered.
+/// The group status that this process wrote last. It may be newer than the one in the watch cache.
 #[derive(Default)]
 pub struct LastStatus {
     pub written: Option<(AvailabilityGroupStatus, Instant)>,
-    /// Since when a newer status waits to be written.
+    /// When a status write was first postponed. `None`: no write is pending.
     postponed: Option<Instant>,
 }
 
@@ -65,7 +65,8 @@ impl LastStatus {
         self.written.as_ref().is_some_and(|(_, at)| at.elapsed() < age)
     }
 
-    /// `None`: a write has failed, and may have taken effect or not.
+    /// Remembers the status that was just written. Pass `None` after a failed write, which may or
+    /// may not have taken effect.
     pub fn set(&mut self, status: Option<AvailabilityGroupStatus>) {
         self.written = status.map(|status| (status, Instant::now()));
         self.postponed = None;
@@ -78,7 +79,8 @@ impl LastStatus {
     }
 }
 
-/// The status without the record of elections.
+/// Builds the group's status, except for `election`, `upgrade` and `hibernation`, which are written
+/// separately.
 pub fn status(
     object: &AvailabilityGroup,
     observation: &Observation,
@@ -88,8 +90,8 @@ pub fn status(
     before: Before<'_>,
     wall: Timestamp,
 ) -> AvailabilityGroupStatus {
-    // If the objects of a new spec are not applied yet, a group that serves still runs with
-    // those of the previous generation.
+    // A running group keeps its previous `observedGeneration` until the Kubernetes objects for the
+    // new spec have been applied.
     let unapplied = !observation.is_applied() && observation.has_served() && spec.error().is_none();
     let generation = match before.and_then(|status| status.observed_generation) {
         Some(applied) if unapplied || observation.postponed => applied,
@@ -159,8 +161,8 @@ pub fn status(
     }
 }
 
-/// The status of a group for which the operator does nothing: the previous status, with the reason
-/// added.
+/// The status of a group that the operator cannot reconcile: the previous status, with conditions
+/// that give the reason.
 pub fn refused(
     object: &AvailabilityGroup,
     reason: Reason,
@@ -207,8 +209,8 @@ fn failover_word(report: &Report) -> String {
         .into()
 }
 
-/// Databases of the spec, and all others that were ever in the group. A database that was
-/// observed there stays known for ever.
+/// Builds `status.databases`: the databases in the spec, and all others that were ever in the
+/// group. A database that was once seen in the group stays marked as `known`.
 fn databases(
     observation: &Observation,
     report: &Report,
@@ -241,7 +243,8 @@ fn databases(
     lines
 }
 
-/// Logins of the spec, and earlier ones that may still exist.
+/// The names of the logins in the spec, and of logins that were removed from the spec but may still
+/// exist on the instances.
 fn logins(observation: &Observation) -> Vec<String> {
     let listed = spec_login::desired(observation).into_iter().map(|login| login.name.to_string());
     let unlisted = observation.unlisted_logins.iter().map(ToString::to_string);
@@ -259,8 +262,8 @@ fn password_versions(observation: &Observation, before: Before<'_>) -> BTreeMap<
     versions
 }
 
-/// The last log backup. An operator that has not read it yet keeps the value from the previous
-/// status.
+/// The time of a database's last log backup. Until the operator has queried that time, the value
+/// from the previous status is kept.
 fn last_log_backup(name: &str, observation: &Observation, before: Before<'_>) -> Option<Time> {
     let read = observation.log_backups.iter().flatten().find(|(known, _)| known.as_str() == name);
     match read {
@@ -316,7 +319,7 @@ fn warnings(observation: &Observation, report: &Report, before: Before<'_>) -> V
         .collect()
 }
 
-/// The status entry for a change of the primary that is complete.
+/// Builds `status.lastFailover` for a completed change of primary.
 pub fn last_failover(
     observation: &Observation,
     record: &Election,
@@ -324,7 +327,8 @@ pub fn last_failover(
     before: Before<'_>,
 ) -> LastFailover {
     let last = before.and_then(|status| status.last_failover.as_ref()?.at.as_ref());
-    // The first election after hibernation replaces no primary that has failed.
+    // The first election after waking from hibernation is reported as a restart, not as an
+    // unplanned failover.
     let wakes = observation.hibernation.as_ref().is_some_and(|it| {
         it.phase == HibernationPhase::Waking && (last.is_none() || last < it.since.as_ref())
     });

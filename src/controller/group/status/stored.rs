@@ -1,4 +1,4 @@
-//! Reads what the status of a group stores for later reconciles.
+//! Reads the state that earlier reconciles have stored in a group's status.
 
 use crate::{
     api::{self, AvailabilityGroup},
@@ -11,12 +11,12 @@ use std::{
     time::Duration,
 };
 
-/// The record in the status of the object. A record that cannot be read counts as lost.
+/// The election record from `status.election`. An unparsable record is treated as missing.
 pub fn record_of(object: &AvailabilityGroup) -> Option<Election> {
     Election::try_from(object.status.as_ref()?.election.clone()?).ok()
 }
 
-/// Why the record in the status cannot be read. `None`: it can, or there is none.
+/// The error from parsing `status.election`. `None`: the field is valid or absent.
 pub fn record_error(object: &AvailabilityGroup) -> Option<String> {
     let election = object.status.as_ref()?.election.clone()?;
     let error = Election::try_from(election).err()?;
@@ -37,7 +37,7 @@ pub fn known_databases(object: &AvailabilityGroup) -> BTreeSet<DatabaseName> {
         .collect()
 }
 
-/// Logins that the operator created for an earlier spec.
+/// Logins that the operator created for an earlier spec, and that the current spec no longer lists.
 pub fn unlisted_logins(object: &AvailabilityGroup, group: &Group) -> BTreeSet<LoginName> {
     let known = object.status.iter().flat_map(|status| &status.logins);
     let is_listed = |name: &LoginName| {
@@ -46,7 +46,7 @@ pub fn unlisted_logins(object: &AvailabilityGroup, group: &Group) -> BTreeSet<Lo
     known.filter_map(|name| LoginName::new(name).ok()).filter(|name| !is_listed(name)).collect()
 }
 
-/// Since when a replica has been silent according to the status, in seconds since 1970.
+/// Since when a replica has been unreachable according to the status, in Unix seconds.
 pub fn silent_since(object: &AvailabilityGroup, name: &ReplicaName) -> Option<i64> {
     let replicas = &object.status.as_ref()?.replicas;
     let line = replicas.iter().find(|replica| replica.name == name.as_str())?;
@@ -57,8 +57,8 @@ pub fn since_unplanned(object: &AvailabilityGroup, wall: Timestamp) -> Option<Du
     let last =
         object.status.as_ref()?.last_failover.as_ref().filter(|last| last.kind == "Unplanned")?;
     let seconds = wall.as_second().saturating_sub(last.at.as_ref()?.0.as_second());
-    // A clock that was set back must not hold up a failover. A last failover in the future
-    // therefore counts as long ago.
+    // If the clock was set back, the last failover lies in the future. It then counts as long ago,
+    // so that the minimum interval between failovers does not block the next one.
     Some(u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs))
 }
 

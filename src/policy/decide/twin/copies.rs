@@ -1,7 +1,7 @@
-//! How a follower gets its copies. If its `spec.restoreFrom` names the leader, a Job restores the
-//! leader's backups on the primary WITH NORECOVERY (SQL Server docs, "Configure an Always On
-//! distributed availability group": manual seeding). Otherwise automatic seeding sends the
-//! databases over the distributed AG.
+//! How a follower twin gets its copies of the databases. If its `spec.restoreFrom` names the
+//! leader, a Job restores the leader's backups on the follower's primary WITH NORECOVERY (SQL
+//! Server docs, "Configure an Always On distributed availability group": manual seeding). Otherwise
+//! automatic seeding sends the databases over the distributed AG.
 //!
 //! Old copies are dropped first ([`to_drop`]), because they block both seeding and a restore. The
 //! Job runs next ([`to_restore`]). The follower joins the distributed AG only after the Job
@@ -29,11 +29,13 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Restored copies try to join for this long after the Job has ended. If the join fails, the leader
-/// has taken another log backup meanwhile, and the Job runs again.
+/// For this long after the restore Job ends, the follower tries to join the restored databases to
+/// the distributed AG. If that fails, the leader has taken a newer log backup, and the Job runs
+/// again.
 const COPY_JOIN_WINDOW: Duration = Duration::from_secs(30);
 
-/// A copy that cannot replicate is re-created after this long without progress.
+/// A follower's database copy that cannot replicate is dropped and re-created after this long
+/// without progress.
 const STUCK_COPY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Whether this group is a follower that restores its copies from the leader's backups.
@@ -44,8 +46,9 @@ pub fn from_backups(observation: &Observation) -> bool {
     })
 }
 
-/// Whether the Job is restoring or has restored this copy, and the copy has not joined yet. A copy
-/// that was restored for an earlier distributed AG does not count.
+/// Whether the restore Job is restoring or has restored this database on the follower's primary,
+/// and the database has not joined the group yet. A restore for an earlier distributed AG does not
+/// count.
 fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
     let phase = pair.observation.backups.report(name).and_then(BackupReport::restore_phase);
     let is_due = [Some(RestorePhase::Running), Some(RestorePhase::AwaitsLink(pair.record.link))]
@@ -55,7 +58,8 @@ fn is_restored(pair: &Pair<'_>, name: &DatabaseName) -> bool {
         && pair.own().is_some_and(|own| restoring_unjoined(own).any(|there| there == name))
 }
 
-/// Whether a restore Job created this unjoined copy on the primary, for any distributed AG.
+/// Whether `instance` is the primary, and has this database as a RESTORING copy that a restore Job
+/// created and that is not in the group. The Job may have run for an earlier distributed AG.
 pub fn is_from_backups(pair: &Pair<'_>, instance: &OwnInstance, name: &DatabaseName) -> bool {
     let is_marked = pair.observation.backups.report(name).is_some_and(BackupReport::marks_copy);
     is_marked && instance.facts.leads() && restoring_unjoined(instance).any(|there| there == name)
@@ -77,11 +81,11 @@ pub fn to_drop<'a>(
 ) -> Vec<&'a DatabaseName> {
     let observation = pair.observation;
     let is_primary = instance.facts.leads();
-    // The Job starts only after all old copies are dropped, so while the Job may exist, any
-    // RESTORING copy is the Job's.
+    // The restore Job starts only after all old copies are dropped. So while that Job may exist,
+    // any RESTORING database on the primary was created by it, and is kept.
     let job_may_exist = !matches!(observation.backups.jobs.get(&JobKind::Restore), Some(None));
-    // If the leader dropped the distributed AG only to free its log, the copies can catch up from
-    // log backups.
+    // If the leader dropped the distributed AG only so that it could truncate its log, the
+    // follower's copies are still valid, and can catch up from log backups.
     let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     let can_catch_up =
         theirs.is_some_and(|theirs| theirs.freed_log && theirs.link == pair.record.link);
@@ -106,8 +110,8 @@ pub fn to_drop<'a>(
         .collect()
 }
 
-/// Whether the primary has no distributed AG with the twin and no database in the group, and no
-/// instance has a copy to drop.
+/// Whether a follower is ready for new copies: its primary has no distributed AG with the twin and
+/// no database in the group, and no instance has an old copy left to drop.
 fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
     let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
@@ -115,8 +119,9 @@ fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
         && instances.all(|it| to_drop(pair, leader, it).is_empty())
 }
 
-/// What the restore Job has to restore. `Some(None)`: nothing. `None`: unknown in this reconcile,
-/// so a running Job continues.
+/// The databases that a follower's restore Job has to restore from the leader's backups.
+/// `Some(None)`: no Job is needed. `None`: unknown in this reconcile, so a running Job is left
+/// alone.
 pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
     let pair = Pair::observed(observation)?;
     let leader = pair.own().and(observation.twin.reading.as_ref())?.heartbeat.as_ref()?;
@@ -163,7 +168,8 @@ pub fn may_link(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
         && (!from_backups(pair.observation) || leader.commits.is_empty() || has_all())
 }
 
-/// The restored copies to join to the distributed AG in this reconcile.
+/// The databases that were restored from the leader's backups, and are ready to join the
+/// distributed AG now.
 pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     if !pair.is_connected() || !is_restore_recent(pair) {
         return vec![];
@@ -172,8 +178,8 @@ pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     restoring_unjoined(own).filter(|name| is_restored(pair, name)).collect()
 }
 
-/// Unjoined copies of the leader's databases that have made automatic seeding over the current
-/// distributed AG fail.
+/// The RESTORING databases on the follower's primary that made automatic seeding fail, because a
+/// database of that name already existed.
 fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     let (Some(own), Some((link, _))) = (pair.own(), pair.link()) else { return vec![] };
     let is_refused = |name: &&DatabaseName| {
@@ -192,8 +198,8 @@ fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
     })
 }
 
-/// The leader's databases that are on the follower's primary in `state`, but not in the group.
-/// After a disaster, these databases may be all that is left.
+/// The leader's databases that exist on the follower's primary in `state`, such as RESTORING, but
+/// are not in the group. After the leader is lost, these may be the only remaining copies.
 pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
     let all = pair.own().into_iter().flat_map(|own| &own.facts.databases);
     let is_wanted = |name| {
@@ -205,9 +211,9 @@ pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
         .collect()
 }
 
-/// A fingerprint of a follower's copies that are REVERTING or block seeding although the
-/// distributed AG is connected. The fingerprint changes when a copy makes progress. `None`: there
-/// are no such copies.
+/// A fingerprint of the follower's copies that are stuck in REVERTING or block seeding while the
+/// distributed AG is connected. It changes when a copy makes progress, which restarts the timeout.
+/// `None`: no copy is stuck.
 pub fn waiting(observation: &Observation) -> Option<String> {
     let pair = Pair::observed(observation)?;
     if !pair.is_following() || !pair.is_connected() {
@@ -224,7 +230,8 @@ pub fn waiting(observation: &Observation) -> Option<String> {
         .then(|| format!("{} {reverting:?} {outside:?}", pair.record.link))
 }
 
-/// The status message about copies that have made no progress for [`COPY_JOIN_WINDOW`].
+/// The status message for a follower whose database copies have made no progress for
+/// [`COPY_JOIN_WINDOW`].
 pub fn stuck_message(pair: &Pair<'_>) -> Option<String> {
     let since = pair
         .observation
@@ -246,7 +253,8 @@ pub fn stuck_message(pair: &Pair<'_>) -> Option<String> {
     ))
 }
 
-/// Whether copies have been stuck long enough to be re-created with a new distributed AG.
+/// Whether a follower's database copies have made no progress for so long that they should be
+/// re-created, together with the distributed AG.
 pub fn is_stuck(pair: &Pair<'_>) -> bool {
     pair.observation
         .twin

@@ -1,14 +1,14 @@
-//! How the twin record changes without a new `Failover`: from what the twin publishes, and from the
-//! state of this group's instances.
+//! The state machine of the twin record (`status.election.twin`), which says which twin leads. Its
+//! inputs are the state that the other twin publishes, and this group's instances.
 //!
-//! `mod.rs` applies the first rule that gives a new record. A newer record on the voters
-//! ([`stored`]) comes first, because a restored status may be stale. A higher era at the twin
-//! ([`heard`]) comes before requests and before the state machine ([`next`]), so that a superseded
-//! leader stops taking writes before anything else happens.
+//! `mod.rs` applies the first rule that gives a new twin record. A newer record on the voters
+//! ([`stored`]) comes first, because a status that was restored from a backup may be stale. A
+//! higher era at the twin ([`heard`]) comes before `Failover` objects and ordinary transitions
+//! ([`next`]), so that a superseded leader stops taking writes before anything else happens.
 //!
 //! A handover takes the leader through Offering (synchronous commit), Fencing (no clients, then a
 //! barrier in each database) and SteppingDown, and the follower through TakingOver. The leader
-//! gives away the era only after the follower has the barrier, so no commit is lost. Until then a
+//! gives up the lead only after the follower has the barrier, so no commit is lost. Until then a
 //! timeout returns the leader to Leading; afterwards the handover cannot be undone.
 
 use super::{
@@ -28,22 +28,24 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A handover is cancelled if state Offering or Fencing lasts this long. Other waits for the twin
-/// use the same limit.
+/// A handover is cancelled if the leader spends this long in state Offering (waiting for
+/// synchronous commit) or Fencing (shutting out clients). Other waits for the twin use the same
+/// timeout.
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 /// A superseded leader is assumed to have ended all client sessions after this time.
 const SESSION_KILL_MARGIN: Duration = Duration::from_secs(10);
 /// The leader drops the distributed AG when log that is retained for the follower has filled the
 /// volume to this percentage.
 pub const MAX_LOG_VOLUME_PERCENT: i64 = 70;
-/// The limit instead of [`MAX_LOG_VOLUME_PERCENT`] while the volume can still be expanded.
+/// Replaces [`MAX_LOG_VOLUME_PERCENT`] while the log's volume can still be expanded.
 const MAX_GROWABLE_LOG_VOLUME_PERCENT: i64 = 90;
-/// SQL Server 2022 is the first version in which a distributed AG can require the other group for
-/// every commit.
+/// SQL Server 2022 is the first version in which a distributed AG can make every commit wait for
+/// the secondary AG (`spec.twin.commit: Required`).
 pub const MIN_VERSION_FOR_REQUIRED_COMMIT: u32 = 16;
 
-/// A twin record on the instances that is newer than the status, as after the object was restored
-/// from a backup. The record counts if the primary or a majority of the voters has stored it.
+/// A twin record on the instances that is newer than the one in the status, for example after the
+/// `AvailabilityGroup` was restored from a backup. The primary or a majority of the voters must
+/// have stored the record.
 pub fn stored<'a>(view: &View<'a>) -> Option<&'a TwinRecord> {
     let of = |name| view.facts(name)?.stored.settled.as_ref()?.twin.as_deref();
     let voters = &view.record.voters;
@@ -60,9 +62,9 @@ pub fn stored<'a>(view: &View<'a>) -> Option<&'a TwinRecord> {
         .max_by_key(|it| it.serial)
 }
 
-/// The first twin record, when the group reads its twin for the first time, or again after state
-/// Alone. A group without a record follows a twin that already has a record, whatever
-/// `spec.twin.firstLeader` says.
+/// The initial twin record, which says whether this group leads. It is created at the first contact
+/// with the twin, or when `spec.twin` is set again after its removal. A new group follows a twin
+/// that already has a record, whatever `spec.twin.firstLeader` says.
 pub fn first(view: &View<'_>) -> Option<TwinRecord> {
     let observation = view.observation;
     let spec = observation.twin_spec()?;
@@ -111,7 +113,8 @@ pub fn first(view: &View<'_>) -> Option<TwinRecord> {
     }
 }
 
-/// The next twin record if the twin publishes a higher era. The higher era always wins.
+/// This group's new twin record if the other twin publishes a higher era, which means that the
+/// leader has changed. The higher era always takes precedence.
 pub fn heard(pair: &Pair<'_>) -> Option<TwinRecord> {
     let ours = pair.record;
     let theirs = pair.twin_record()?;
@@ -122,15 +125,16 @@ pub fn heard(pair: &Pair<'_>) -> Option<TwinRecord> {
     match (theirs.state.leads(), ours.state.leads()) {
         (true, true) => Some(TwinRecord { era, change: None, ..pair.to(TwinState::Superseded) }),
         (true, false) => Some(TwinRecord { era, ..ours.clone() }),
-        // This group was forced to lead, and the twin has since stepped down with a higher era.
+        // This group was forced to lead, and the other twin has since stepped down and published a
+        // higher era. This group keeps leading, and adopts that era.
         (false, true) => Some(TwinRecord { era, led: era, ..ours.clone() }),
         (false, false) => accept_handover(pair, theirs),
     }
 }
 
-/// Accepts an era that the twin has handed over, if every database has all of the twin's commits.
-/// The barrier proves that. A copy that has restarted may not redo the barrier while no group
-/// leads, so hardened log beyond the last commit counts too.
+/// Takes the lead in a handover, if every database has all commits of the old leader. The proof is
+/// the barrier, the old leader's last write. A restarted copy may not redo the barrier while
+/// neither twin leads, so log that is hardened beyond the last commit is accepted too.
 fn accept_handover(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
     let own = pair.fresh_primary()?;
     let change = theirs.change.as_ref().filter(|change| !change.forced)?;
@@ -165,7 +169,8 @@ fn has_twins_fork(pair: &Pair<'_>, name: &DatabaseName) -> bool {
     ours.is_some() && theirs.is_some_and(|theirs| theirs.fork == ours)
 }
 
-/// The next twin record by the state machine, for a group whose twin has no higher era.
+/// The next regular transition of this group's twin record, such as the next phase of a handover.
+/// Called only if the other twin has no higher era.
 pub fn next(pair: &Pair<'_>) -> Option<TwinRecord> {
     match pair.record.state {
         TwinState::Leading => leading(pair),
@@ -187,8 +192,9 @@ fn leading(pair: &Pair<'_>) -> Option<TwinRecord> {
     let own = pair.fresh_primary()?;
     let wanted = pair.observation.twin_spec().map(|spec| spec.commit);
     if record.required {
-        // While the twin is disconnected, only a forced failover turns off commit mode `Required`,
-        // because the twin relies on having every commit.
+        // Commit mode `Required` is turned off only while the follower is connected, because a
+        // disconnected follower would still assume that it has every commit. Without a connection,
+        // it takes a forced failover.
         if wanted != Some(CommitMode::Required) && pair.is_connected() {
             return Some(TwinRecord { required: false, ..record.clone() });
         }
@@ -271,7 +277,8 @@ fn handing_over(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { era: record.next_era(false), change, ..pair.to(TwinState::SteppingDown) })
 }
 
-/// What a handover is waiting for, as the words after "waiting". `None`: the handover can proceed.
+/// What a handover is waiting for, as a phrase that completes the message "waiting ...". `None`:
+/// the handover can proceed.
 pub fn handover_waits(pair: &Pair<'_>) -> Option<String> {
     let record = pair.record;
     let twin = &record.twin;
@@ -286,7 +293,8 @@ pub fn handover_waits(pair: &Pair<'_>) -> Option<String> {
         let is_ready = heartbeat.heard == record.serial && pair.is_synchronized();
         return (!is_ready).then(|| format!("for synchronous commit to {twin}"));
     }
-    // A replica without the logon trigger would admit clients after a local failover.
+    // Every data replica needs the logon trigger that keeps clients out. A replica without the
+    // trigger would admit clients if it became the primary during the handover.
     let mut replicas =
         pair.observation.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
     let unfenced =
@@ -309,8 +317,9 @@ pub fn handover_waits(pair: &Pair<'_>) -> Option<String> {
         .map(|name| format!("for the last commit of {name} to reach {twin}"))
 }
 
-/// Moves from TakingOver to Leading, which admits clients. The distributed AG must have this group
-/// as primary and the recorded commit mode, and the databases must be writable.
+/// Ends a takeover by moving from state TakingOver to Leading, which admits clients. This group
+/// must be the primary AG of the distributed AG, the commit mode must be set, and the databases
+/// must be writable.
 fn finish_takeover(pair: &Pair<'_>) -> Option<TwinRecord> {
     let record = pair.record;
     let own = pair.fresh_primary()?;
@@ -318,15 +327,15 @@ fn finish_takeover(pair: &Pair<'_>) -> Option<TwinRecord> {
         |(name, _)| pair.has_role(Role::Primary) && own.required.contains(name) == record.required;
     let is_writable =
         |name| own.facts.databases.get(name).is_some_and(|database| database.writable);
-    // The last commits that were recorded before the promotion take precedence. Later commits may
-    // be SQL Server's internal ones, which the twin never had.
+    // The last commit of each database as recorded before the promotion overrides the current one.
+    // Later commits may be SQL Server's internal ones, which the old leader never had.
     let commits = |noted| own.commits.clone().into_iter().chain::<Commits>(noted).collect();
     let change = record
         .change
         .clone()
         .map(|change| LeaderChange { commits: commits(change.commits), ..change });
-    // With commit mode `Required`, the databases become writable only when the twin follows, so the
-    // takeover does not wait for them.
+    // With commit mode `Required`, the databases become writable only once the other twin follows,
+    // so the takeover does not wait for them to be writable.
     let is_open = record.required || pair.databases().all(is_writable);
     let diverged = change.as_ref().is_some_and(|change| change.diverged);
     let leading = TwinRecord { change, ..pair.to(TwinState::Leading) };
@@ -334,9 +343,9 @@ fn finish_takeover(pair: &Pair<'_>) -> Option<TwinRecord> {
         .then(|| if diverged { leading.with_new_link() } else { leading })
 }
 
-/// Moves a former leader from Superseded to SteppingDown. That takes a `Failover` in this cluster,
-/// because a compromised twin must not be able to destroy this group's data. If this group has
-/// commits that the twin lacks, the `Failover` has to allow their loss.
+/// Lets a superseded leader step down and become a follower. A user must first create a `Failover`
+/// in this cluster, so that a compromised twin cannot destroy this group's data. If this group has
+/// commits that the new leader lacks, the `Failover` must allow their loss.
 fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
     let (theirs, heartbeat) = pair
         .twin_heartbeat()
@@ -367,8 +376,8 @@ fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
     })
 }
 
-/// Whether a former leader waits for a log backup of its last commits before discarding them. The
-/// wait has a limit in case backups fail, because a user has allowed the loss.
+/// Whether a former leader still waits for a log backup of its last commits before discarding them.
+/// The wait times out if backups fail, because a user has already accepted the loss.
 pub fn awaits_backup(pair: &Pair<'_>) -> bool {
     let (Some(backup), facts) = (&pair.observation.group.backups.backup, &pair.observation.backups)
     else {
@@ -383,8 +392,8 @@ pub fn awaits_backup(pair: &Pair<'_>) -> bool {
     !pair.databases().all(is_saved) && (facts.expected_for < limit || !pair.has_lasted(limit))
 }
 
-/// Clears the permission to discard commits once every copy follows the leader. A user allows one
-/// loss, not all later losses.
+/// Clears a user's permission to discard unreplicated commits once every database follows the new
+/// leader. The permission covers one loss of data, not later ones.
 fn end_discard_permission(pair: &Pair<'_>) -> Option<TwinRecord> {
     let own = pair.fresh_primary()?;
     let change = pair.record.change.clone().filter(|change| change.discards)?;
@@ -392,8 +401,8 @@ fn end_discard_permission(pair: &Pair<'_>) -> Option<TwinRecord> {
     let is_over = pair.heartbeat_if(TwinState::takes_writes).is_some()
         && pair.is_connected()
         && pair.databases().all(follows);
-    // A copy on another recovery fork may briefly appear to follow, so the forks have to match, or
-    // a timeout has to pass.
+    // A diverged database may briefly appear to follow the leader. So its recovery fork must match
+    // the leader's, or a timeout must pass.
     let is_new = pair.has_databases() && pair.databases().all(|name| has_twins_fork(pair, name));
     (is_over && (is_new || pair.has_lasted(HANDOVER_TIMEOUT))).then(|| TwinRecord {
         change: Some(LeaderChange { discards: false, ..change }),

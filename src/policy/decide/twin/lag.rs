@@ -10,8 +10,8 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Milliseconds by which two system views may differ in the time of the same commit. A `datetime`
-/// counts in 1/300 s.
+/// Two system views may report times for the same commit that differ by this many milliseconds,
+/// because `datetime` has a resolution of 1/300 s.
 const COMMIT_TIME_MARGIN_MS: u64 = 4;
 
 /// The last commit of a database at the leader and at the follower.
@@ -33,9 +33,9 @@ fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit,
     }
 }
 
-/// For each database, the last time at which the follower had every commit, updated with this
-/// observation. A probe may wait for a commit, so the probe's result holds only for `asked_at`,
-/// when the probe was sent.
+/// For each database, the last time at which the follower was known to have every commit of the
+/// leader. The leader uses `asked_at`, when its probe was sent, because commits may have happened
+/// while the probe ran.
 pub fn in_sync_at(observation: &Observation, asked_at: i64) -> BTreeMap<DatabaseName, i64> {
     let Some((pair, own)) =
         Pair::observed(observation).and_then(|pair| Some((pair, pair.fresh_primary()?)))
@@ -140,13 +140,13 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     lines
 }
 
-/// The last commits that the twin had when it took over.
+/// The last commit of each database that the other twin had when it became the leader.
 fn takeover_commits<'a>(pair: &Pair<'a>) -> Option<&'a Commits> {
     Some(&pair.twin_record().filter(|theirs| theirs.state.takes_writes())?.change.as_ref()?.commits)
 }
 
-/// For each database of a former leader, the LSN after which the probe has to search the log for
-/// client writes. [`only_here`] uses the result.
+/// For each database of a superseded leader, the LSN of the last commit that the new leader has.
+/// The probe searches the log after that LSN for client writes, and [`only_here`] uses the result.
 pub fn commits_to_check(observation: &Observation) -> BTreeMap<DatabaseName, Lsn> {
     let pair =
         Pair::observed(observation).filter(|pair| pair.record.state == TwinState::Superseded);
@@ -157,9 +157,9 @@ pub fn commits_to_check(observation: &Observation) -> BTreeMap<DatabaseName, Lsn
         .collect()
 }
 
-/// The databases of a former leader that may have a client's commit which the twin lacks. Every
-/// other database has the commit at which the twin took over, followed at most by SQL Server's
-/// internal commits. `None`: the commits of the takeover are not known.
+/// The databases of a former leader that may have client commits which the new leader lacks. SQL
+/// Server's internal commits do not count. `None`: the new leader's last commits at the takeover
+/// are unknown.
 pub fn only_here<'a>(pair: &Pair<'a>) -> Option<Vec<&'a DatabaseName>> {
     let own = pair.own()?;
     let taken = takeover_commits(pair)?;

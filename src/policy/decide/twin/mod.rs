@@ -1,15 +1,16 @@
-//! The policy for a group that has a twin (docs/design/regions.md). Which twin leads is a part of
-//! the election record, so it is written and stored on the voters in the same way.
+//! The decisions for a group that has a twin (docs/design/regions.md). The twin record, which says
+//! which twin leads, is part of the election record, and is stored with it in the status and on the
+//! voters.
 //!
 //! | File | What it decides |
 //! |---|---|
-//! | `pair.rs` | the questions that all rules ask |
-//! | `requests.rs` | how a `Failover` changes the record |
-//! | `eras.rs` | how reports of the twin and of the instances change the record |
+//! | `pair.rs` | shared helpers about a group and its twin |
+//! | `requests.rs` | how a `Failover` changes the twin record |
+//! | `eras.rs` | how the state of the twin and of the instances changes the twin record |
 //! | `steps.rs` | the statements that bring the instances to the recorded state |
 //! | `objects.rs` | what the twins tell each other about logins, jobs and keys |
 //! | `copies.rs`, `superseded.rs` | which copies a follower drops, or restores from backups |
-//! | `report.rs`, `lag.rs`, `reason.rs` | what users see |
+//! | `report.rs`, `lag.rs`, `reason.rs` | the status and conditions about the twin |
 
 pub mod copies;
 pub mod eras;
@@ -62,15 +63,15 @@ pub fn remember_missing(observation: &mut Observation) {
     }
 }
 
-/// The fence of a group that must not take writes although SQL Server would accept them. It ends
-/// only when the operator drops it.
+/// The logon trigger for a group that its twin state forbids to take writes, although SQL Server
+/// would accept them. The trigger has no expiry time: only the operator removes it.
 pub fn fence(observation: &Observation) -> Option<Fence> {
     let fence = || Fence::until_dropped(&[LOGIN, backup::LOGIN]);
     record(observation).is_some_and(|record| record.state.is_fenced()).then(fence)
 }
 
-/// Whether the group takes backups. A superseded leader goes on with them, so that commits which
-/// never reached the twin are in the bucket.
+/// Whether the group takes backups: it does if it accepts writes. A superseded leader also
+/// continues, so that commits which never reached the new leader are saved in the store.
 pub fn takes_backups(observation: &Observation) -> bool {
     takes_writes(observation)
         || record(observation).is_some_and(|record| record.state == TwinState::Superseded)
@@ -90,8 +91,8 @@ pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
     })
 }
 
-/// Whether the leader is changing on either side, or an upgrade waits for the twin. The twin is
-/// read more often then.
+/// Whether a change of leader is under way in either twin, or an upgrade waits for the twin. The
+/// operator then polls the twin's state more often.
 pub fn is_urgent(observation: &Observation) -> bool {
     is_leader_changing(observation) || has_urgent_upgrade(observation)
 }
@@ -112,13 +113,14 @@ pub fn has_urgent_upgrade(observation: &Observation) -> bool {
         && observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
 }
 
-/// What the upgrades in the cluster of the twin report now.
+/// The progress of the `RollingUpgrade`s in the twin's cluster, by name, from the twin's latest
+/// heartbeat.
 pub fn upgrades(observation: &Observation) -> Option<&ProgressByName> {
     Some(&Pair::observed(observation)?.twin_heartbeat()?.1.upgrades)
 }
 
-/// Whether the distributed availability group is connected. `None`: there is no primary that could
-/// tell.
+/// Whether the distributed AG between the twins is connected. `None`: unknown, because this group
+/// has no serving primary.
 pub fn is_linked(observation: &Observation) -> Option<bool> {
     let pair = Pair::observed(observation)?;
     pair.own().map(|_| pair.is_connected())
@@ -134,9 +136,9 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     })?;
     let opened = if election.is_settled() { None } else { election.times.opened };
     let opened = opened.map(|opened| observation.at.saturating_sub(opened));
-    // A RESOLVING instance counts as restarted, unless it already ran when the election opened. A
-    // configuration-only replica does not count: the twin may have been forced while only that
-    // replica ran.
+    // A RESOLVING instance counts as restarted, unless it was already running when the election
+    // began. Configuration-only replicas are ignored: with all data replicas down, a user may have
+    // forced the twin to lead.
     let mut restarted = observation
         .members()
         .filter(|(name, ..)| view.mode_of(name).holds_data())
@@ -156,8 +158,8 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     })
 }
 
-/// What the twin means for condition `Ready`. `condition` is the reason that the group has
-/// without the twin.
+/// Adds the twin's state to condition `Ready`. `condition` is the reason that `Ready` would have
+/// without a twin.
 pub fn readiness(view: &View<'_>, condition: decide::Reason) -> Addition {
     let Some((reason, message)) = report::readiness(view) else { return Addition::default() };
     Addition::finding(match (reason, condition) {
@@ -167,16 +169,17 @@ pub fn readiness(view: &View<'_>, condition: decide::Reason) -> Addition {
     })
 }
 
-/// Breaks with a plan that only writes the twin's next record, if one is due, because the steps of
-/// `usual` follow from the outdated record. Otherwise it answers a request to change the leader.
+/// If the twin record has to change, returns `Break` with a plan that only writes the new record:
+/// the `usual` plan was based on the old record. Otherwise returns `Continue` with any status
+/// update for a `Failover` that changes the leader.
 pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Addition> {
     let request = view.observation.twin.request.as_ref();
     let verdict = request.map(|request| requests::judge(view, request));
     if let Some(next) = next(view, verdict.as_ref()) {
         let announcement = event(view, &next)
             .map(|message| Step::EmitEvent { reason: decide::Reason::LeaderChanged, message });
-        // The group's role is recorded in the same write, because it may follow from the twin's
-        // state that this write replaces.
+        // The group's role is stored in the same write, because the role may be derived from the
+        // old twin record, which this write replaces.
         let role = view.record.role.and(role::to_record(view.observation));
         let election = Election { twin: Some(Box::new(next)), role, ..view.record.clone() };
         let plan = Plan::new(usual.reason, usual.message.clone())
@@ -202,8 +205,8 @@ fn answer(request: &LeaderRequest, verdict: RequestVerdict) -> Option<Step> {
     Some(Step::UpdateFailoverStatus { request, epoch: None, finished, reason, message })
 }
 
-/// The next record about the twin, if one is due. What the twin reports takes precedence over a
-/// `Failover` object.
+/// The new twin record, if it has to change. A higher era that the other twin publishes takes
+/// precedence over a `Failover` object.
 fn next(view: &View<'_>, verdict: Option<&RequestVerdict>) -> Option<TwinRecord> {
     if let Some(stored) = eras::stored(view) {
         return Some(stored.clone());
@@ -220,7 +223,7 @@ fn next(view: &View<'_>, verdict: Option<&RequestVerdict>) -> Option<TwinRecord>
     Some(TwinRecord { serial, ..next.or_else(|| eras::first(view))? })
 }
 
-/// The message of the event for a record with which the group gains or loses the lead.
+/// The event message if the twin record `next` makes this group the leader, or ends its leadership.
 fn event(view: &View<'_>, next: &TwinRecord) -> Option<String> {
     let own = &view.observation.group.name;
     let before = view.record.twin.as_ref()?;

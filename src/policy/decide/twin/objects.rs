@@ -18,11 +18,12 @@ use std::{
     time::Duration,
 };
 
-/// How long a handover waits for changes of logins and jobs to reach the follower. A failed read is
-/// retried within this time.
+/// How long a handover waits for changes of logins and Agent jobs to reach the follower. The time
+/// is long enough for the follower to retry a failed read.
 const OBJECT_SYNC_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The leader's row and recent heartbeat, if this group is a follower.
+/// The state and the recent heartbeat that the leader publishes in `master.dbo.quorate_twin`.
+/// `None` unless this group is its follower.
 pub fn leader(observation: &Observation) -> Option<(&Reading, &Heartbeat)> {
     let pair = Pair::observed(observation)
         .filter(|pair| pair.is_following() && pair::refused(observation).is_none())?;
@@ -30,8 +31,9 @@ pub fn leader(observation: &Observation) -> Option<(&Reading, &Heartbeat)> {
     Some((pair::reading(observation)?, heartbeat))
 }
 
-/// The version of each snapshot of server objects that this group offers to its twin, by kind. A
-/// stage offers no snapshots, because its upgrade changes its logins and jobs.
+/// For each kind of server object, such as logins or Agent jobs, a hash of the definitions that
+/// this group offers its twin for copying. A stage offers none, because its upgrade changes its
+/// logins and jobs.
 pub(super) fn snapshots(pair: &Pair<'_>) -> BTreeMap<String, Option<String>> {
     let version = |kind| {
         let versions: Vec<_> =
@@ -86,8 +88,8 @@ pub fn needed(observation: &Observation) -> impl Iterator<Item = &String> {
     leader(observation).into_iter().flat_map(|(_, heartbeat)| &heartbeat.encryptors)
 }
 
-/// Whether the distributed AG has to wait until every data replica has the TDE certificates. SQL
-/// Server does not retry a failed seeding.
+/// Whether creating or joining the distributed AG must wait because a data replica may lack a TDE
+/// certificate. Seeding would fail without the certificate, and SQL Server does not retry.
 pub(super) fn awaits_certificates(pair: &Pair<'_>) -> bool {
     let observation = pair.observation;
     let facts = &observation.managed;

@@ -1,8 +1,9 @@
-//! The queries about a group and its twin that all twin rules share.
+//! Read-only helpers about a group and its twin, shared by all decisions in this module.
 //!
 //! The *twin record* (`status.election.twin`) says which group leads. A *link* is the distributed
-//! availability group (AG) between the two. Each operator publishes a *row* with its twin record,
-//! and a *heartbeat* with its progress, which the other operator reads over SQL.
+//! availability group (AG) between the two. In table `master.dbo.quorate_twin`, each operator
+//! publishes a *row* with its twin record, and a *heartbeat* with its progress. The other operator
+//! reads both over SQL.
 
 use crate::{
     decide::{
@@ -19,23 +20,24 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// The twin's row and heartbeat are valid for this long. The heartbeat is written and read every
-/// five seconds.
+/// The state and heartbeat read from the twin's table `quorate_twin` count as current for this
+/// long. The heartbeat is written and read every five seconds.
 const MAX_READING_AGE: Duration = Duration::from_secs(15);
 
 pub fn record(observation: &Observation) -> Option<&TwinRecord> {
     observation.record.as_ref()?.twin.as_deref()
 }
 
-/// Whether the spec names a twin, or the twin record still does.
+/// Whether the group has a twin: `spec.twin` is set, or was removed while the status still records
+/// the pairing.
 pub fn is_involved(observation: &Observation) -> bool {
     observation.twin_spec().is_some()
         || record(observation).is_some_and(|record| record.state != TwinState::Alone)
 }
 
-/// Whether the twin rules let clients write. A new first leader may be the replacement of a lost
-/// group. So if the new group has the twin's card, it reads the twin before creating its first
-/// database.
+/// Whether the group's twin state lets clients write. A new group that the spec names as first
+/// leader may be replacing a lost group. So if it has the twin's connection card, it must contact
+/// the twin before it creates any database.
 pub fn takes_writes(observation: &Observation) -> bool {
     match (record(observation), observation.twin_spec()) {
         (Some(record), _) => record.state.takes_writes(),
@@ -48,7 +50,8 @@ pub fn takes_writes(observation: &Observation) -> bool {
     }
 }
 
-/// Whether this group was re-created in the place of the first leader, while the twin leads.
+/// Whether this group is a re-created first leader (`spec.twin.firstLeader`) whose twin has taken
+/// over the lead.
 fn is_successor(observation: &Observation) -> bool {
     let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     observation.twin_spec().is_some_and(|spec| spec.first_leader == observation.group.name)
@@ -57,8 +60,8 @@ fn is_successor(observation: &Observation) -> bool {
         })
 }
 
-/// The card that the twin published last. A stored card is ignored once a user has put a different
-/// card into the Secret.
+/// The latest connection card (address, CA, password hash) that the twin itself has published. A
+/// copy cached on the instances is ignored once a user has put a different card into the Secret.
 pub fn learned(observation: &Observation) -> Option<Learned> {
     let given = match &observation.twin.given {
         Given::Card(card) => Some(hash(&serde_json::to_string(card).unwrap_or_default())),
@@ -76,7 +79,8 @@ pub fn learned(observation: &Observation) -> Option<Learned> {
     Some(Learned { after, card: reading.row.card.clone() })
 }
 
-/// The twin's card in effect: the card that the twin published, or else the card in the Secret.
+/// The twin's connection card (address, CA, password hash) to use: the one that the twin itself
+/// published, or else the one in the user's Secret.
 pub fn card(observation: &Observation) -> Option<Card> {
     match (learned(observation), &observation.twin.given) {
         (Some(learned), _) => Some(learned.card),
@@ -85,7 +89,8 @@ pub fn card(observation: &Observation) -> Option<Card> {
     }
 }
 
-/// The twin's row and heartbeat, if the last query succeeded and is recent.
+/// The state and heartbeat that the twin publishes in `master.dbo.quorate_twin`, if the last query
+/// of that table succeeded and is recent.
 pub fn reading(observation: &Observation) -> Option<&Reading> {
     observation
         .twin
@@ -159,7 +164,8 @@ pub fn superseded(own: &OwnInstance) -> impl Iterator<Item = (&DatabaseName, Str
     })
 }
 
-/// A group that has a twin record, with the observation of this reconcile.
+/// A view of a group that has been paired with a twin: the observation of this reconcile, and the
+/// twin record, which says which twin leads.
 #[derive(Clone, Copy)]
 pub struct Pair<'a> {
     pub view: View<'a>,
@@ -211,19 +217,21 @@ impl<'a> Pair<'a> {
             .filter(|own| serves && own.facts.leads())
     }
 
-    /// [`Self::own`], if the primary was probed in this reconcile, after its last statement. Steps
-    /// need such a probe.
+    /// Like [`Self::own`], but only if the primary was probed in this reconcile, after the last
+    /// statement sent to it. New statements must be planned from such a probe.
     pub fn fresh_primary(&self) -> Option<&'a OwnInstance> {
         self.own().filter(|own| own.is_fresh)
     }
 
-    /// The twins' distributed AGs that exist on the primary, each with its number and name.
+    /// The distributed AGs between the twins that exist on the primary. Each comes with the counter
+    /// `n` from its name `quorate_twin_<n>`, the name, and its state.
     pub fn links(&self) -> impl Iterator<Item = (i64, &'a GroupName, &'a LinkFacts)> + use<'a> {
         let links = self.own().into_iter().flat_map(|own| &own.facts.links);
         links.filter_map(|(name, link)| Some((link_number(name)?, name, link)))
     }
 
-    /// The distributed AG that the twin record names, if it exists on the primary.
+    /// The current distributed AG between the twins, as named in the twin record, if it exists on
+    /// the primary.
     pub fn link(&self) -> Option<(&'a GroupName, &'a LinkFacts)> {
         self.links()
             .find(|(number, ..)| *number == self.record.link)
@@ -281,15 +289,15 @@ impl<'a> Pair<'a> {
         self.twin_record().zip(reading.heartbeat.as_ref())
     }
 
-    /// The twin's heartbeat, if the twin's state satisfies `state`, and both groups record the same
-    /// era and distributed AG.
+    /// The other twin's heartbeat, if that twin's state (such as Leading) passes the predicate
+    /// `state`, and both twins agree on the era and the distributed AG.
     pub fn heartbeat_if(&self, state: impl Fn(TwinState) -> bool) -> Option<&'a Heartbeat> {
         let (theirs, heartbeat) = self.twin_heartbeat()?;
         (state(theirs.state) && theirs.era == self.record.era && theirs.link == self.record.link)
             .then_some(heartbeat)
     }
 
-    /// [`Self::heartbeat_if`] for exactly one state.
+    /// The other twin's heartbeat, if that twin is in `state`. See [`Self::heartbeat_if`].
     pub fn twin_is(&self, state: TwinState) -> Option<&'a Heartbeat> {
         self.heartbeat_if(|theirs| theirs == state)
     }
@@ -303,7 +311,8 @@ impl<'a> Pair<'a> {
                 || self.has_role(Role::Secondary) && self.is_connected())
     }
 
-    /// The client sessions on the primary, which the fence (a logon trigger) would refuse.
+    /// The sessions on the primary by session ID, except those of Quorate's twin and backup logins.
+    /// These are the clients that the fence (a logon trigger) is meant to keep out.
     pub fn writers(&self) -> BTreeMap<i64, &'a ClientSession> {
         let sessions = self.own().into_iter().flat_map(|own| &own.facts.sessions);
         let others = sessions
@@ -317,8 +326,8 @@ impl<'a> Pair<'a> {
             .is_some_and(|own| own.facts.fence.as_ref().is_some_and(|fence| fence.enabled))
     }
 
-    /// Whether no client can commit any more: the fence is closed, and every remaining session is
-    /// rolling back.
+    /// Whether no client can commit any more: the logon trigger refuses new sessions, and every
+    /// remaining session is rolling back.
     pub fn is_quiesced(&self) -> bool {
         let is_closed = self.is_fenced() || self.fresh_primary().is_some() && !self.has_databases();
         is_closed && self.writers().values().all(|session| session.rolling_back)
@@ -342,10 +351,11 @@ impl<'a> Pair<'a> {
         self.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.emptying)
     }
 
-    /// Whether the twin record has been in its present state for at least `time`.
+    /// Whether this group has been in its current twin state, such as Following, for at least
+    /// `time`.
     pub fn has_lasted(&self, time: Duration) -> bool {
-        // The difference is absolute, so that a clock that was set back does not prolong a wait
-        // while clients are fenced out.
+        // The absolute difference is used, so that setting the clock back cannot prolong a
+        // handover, during which clients are locked out.
         u128::from(self.observation.at.abs_diff(self.record.since)) >= time.as_millis()
     }
 

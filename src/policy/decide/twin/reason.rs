@@ -3,7 +3,8 @@
 use crate::decide::reason::reasons;
 
 reasons! {
-    /// Why the follower has, or does not have, what the leader commits. Both groups show it.
+    /// Why the follower is, or is not, receiving the leader's commits. Both twins report this
+    /// reason.
     pub enum Reason;
 
     Synchronizing: Note [],

@@ -38,7 +38,7 @@ pub struct TwinReport {
     pub follows: Option<bool>,
     pub reason: Reason,
     pub message: String,
-    /// What a forced change of the leader would lose.
+    /// The lines of `status.twin.evidence`: which commits a forced change of leader would lose.
     pub evidence: Vec<String>,
     /// The follower's lag in seconds, by database.
     pub lag: BTreeMap<DatabaseName, i64>,
@@ -47,7 +47,7 @@ pub struct TwinReport {
     pub queues: BTreeMap<DatabaseName, (i64, i64)>,
 }
 
-/// `None`: the group has no twin.
+/// Builds the twin part of the group's status. `None`: the group has no twin.
 pub fn report(observation: &Observation) -> Option<TwinReport> {
     if !twin::is_involved(observation) {
         return None;
@@ -170,7 +170,8 @@ fn unpaired(observation: &Observation) -> (Reason, String) {
     }
 }
 
-/// Why the twin cannot be read, with the remedy.
+/// A message that says why the operator cannot query the twin's state, and how to fix that. `None`:
+/// no such problem is known.
 pub fn unread(observation: &Observation) -> Option<String> {
     let Some(card) = twin::card(observation) else {
         return Some("the twin's card is missing. To fix: reapply it".into());

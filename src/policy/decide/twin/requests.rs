@@ -1,11 +1,11 @@
 //! Handles `Failover` objects with `spec.leader`. A person decides every change of the leader.
 //!
-//! [`judge`] first skips a request that has already run, because Git or a restore of the namespace
-//! may create the object again. A request whose change has begun only gets its progress reported,
-//! so that expiry cannot refuse it halfway. Any other request is checked as a planned handover, a
-//! forced takeover or a forced step-down. An accepted request changes only the twin record;
-//! `eras.rs` and `steps.rs` do the rest. A finished request is added to the record before its
-//! status is written, so that no crash leaves a successful request that could run again.
+//! [`judge`] first skips a `Failover` that has already run, because GitOps or a restore of the
+//! namespace may create the object again. Once its leader change has begun, a `Failover` only gets
+//! its progress reported, and cannot expire halfway. Any other is validated as a planned handover,
+//! a forced takeover or a forced step-down. An accepted `Failover` changes only the twin record;
+//! `eras.rs` and `steps.rs` do the rest. A finished `Failover` is noted in the twin record before
+//! its status is written, so that it cannot run again after a crash.
 
 use super::{
     copies,
@@ -29,15 +29,17 @@ use crate::{
 };
 use std::time::Duration;
 
-/// A blocked request waits this long before it is refused. A leader that has just stopped still
-/// looks alive for some seconds, and a restarting operator misses some heartbeats.
+/// A `Failover` that the state of the twin or of a replica blocks waits this long before it is
+/// refused. A leader that has just stopped still looks alive for some seconds, and a restarting
+/// operator misses some heartbeats.
 const BLOCKED_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// A handover begins only while the follower's lag is below this many seconds.
 const HANDOVER_LAG_THRESHOLD: i64 = 5;
-/// The twin record remembers this many completed requests, to skip them if they are created again.
+/// The twin record remembers this many completed `Failover` objects, so that one that is created
+/// again does not run twice.
 const MAX_REMEMBERED_REQUESTS: usize = 64;
 
-/// The decision about a request in this reconcile.
+/// What to do in this reconcile about a `Failover` that asks for a change of leader.
 #[derive(Debug, PartialEq)]
 pub enum RequestVerdict {
     Begin(TwinRecord),
@@ -60,8 +62,8 @@ fn key(
     hash(&format!("{name} {leader} {forced} {} {discards}", expected_era.unwrap_or_default()))
 }
 
-/// Adds to the twin record a completed request that is missing there, because an operator of format
-/// 2 recorded it only in the `Failover` object.
+/// Adds a completed `Failover` to the twin record's list of those that have run. An older operator
+/// (format 2) noted completion only in the `Failover` object itself.
 pub fn remember_older(pair: &Pair<'_>) -> Option<TwinRecord> {
     let record = pair.record;
     if record.served.len() >= MAX_REMEMBERED_REQUESTS || record.state.is_changing() {
@@ -80,8 +82,9 @@ pub fn remember_older(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { served, ..record.clone() })
 }
 
-/// Decides about a request. A completed request is added to the twin record before its status is
-/// written, because Git or a restore of the namespace may create the object again.
+/// Decides what to do about a `Failover` that asks for a change of leader. A completed `Failover`
+/// is noted in the twin record before its status is written, so that it does not run again if
+/// GitOps or a restore of the namespace re-creates it.
 pub fn judge(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     let Some(record) = view.record.twin.as_deref() else { return verdict(view, request) };
     let uid = &request.uid;
@@ -130,7 +133,7 @@ fn verdict(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     }
 }
 
-/// The verdict for a request whose leader change has already begun.
+/// The progress or outcome of a `Failover` whose change of leader has already begun.
 fn in_progress(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestVerdict {
     let own = pair.name();
     let TwinRecord { era, twin, state, .. } = pair.record;
@@ -170,7 +173,8 @@ fn in_progress(pair: &Pair<'_>, is_own: bool, change: &LeaderChange) -> RequestV
     }
 }
 
-/// A planned handover. Only the leader can start it: a follower never takes the lead without force.
+/// Validates and starts a planned handover. Only the leader can start one: a follower takes the
+/// lead on its own only through a forced `Failover`.
 fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVerdict {
     let own = pair.name();
     let record = pair.record;
@@ -300,8 +304,8 @@ fn force_takeover(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
              since, set resumeDatabases"
         ));
     }
-    // The leader may have recorded a new distributed AG while the copies are still in the old
-    // distributed AG, so the number comes from the primary.
+    // Use the distributed AG that actually exists on the primary. The twin record may already name
+    // a new one while the databases are still in the old one.
     let link =
         pair.links().find(|(.., link)| link.role != Role::Resolving).map(|(number, ..)| number);
     let has_data = link.is_some() && pair.has_databases();
@@ -330,8 +334,8 @@ fn force_takeover(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     })
 }
 
-/// A forced `Failover` that tells this group that the twin was made the leader. This group may
-/// already have read the twin's higher era.
+/// Handles a forced `Failover` that names the other twin as leader, so this group has to stop
+/// taking writes. This group may already know that it is superseded.
 fn force_step_down(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     let own = pair.name();
     let record = pair.record;
@@ -346,8 +350,8 @@ fn force_step_down(pair: &Pair<'_>, request: &LeaderRequest) -> RequestVerdict {
     match record.state {
         _ if !is_since_it_led => wrong_era(pair, request),
         TwinState::Superseded => RequestVerdict::Begin(TwinRecord { change, ..record.clone() }),
-        // Only a request for the current era may allow discarding commits. A request for an earlier
-        // era was about an earlier loss.
+        // Only a `Failover` whose `expectedEra` is the current era may allow discarding commits.
+        // One for an earlier era accepted an earlier loss of data, not this one.
         TwinState::SteppingDown | TwinState::Following
             if request.discards && request.expected_era == Some(record.era) =>
         {

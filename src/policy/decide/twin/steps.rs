@@ -1,17 +1,18 @@
 //! Plans the statements that bring a group's instances in line with its twin record. An operator
 //! changes only the instances of its own group.
 //!
-//! The order spans several reconciles, because each step waits until a probe shows what the step
-//! depends on:
+//! The work spans several reconciles, because each stage waits until a probe shows that the earlier
+//! ones have taken effect:
 //!
-//! 1. Every instance gets the twin's login, then the row that the twin reads, and the twin's
-//!    endpoint certificates. The primary gets the row only after the voters have stored the record,
-//!    so that the twin never acts on a record that a failover could lose.
+//! 1. Every instance gets the twin's login, then this group's state as a row of table
+//!    `quorate_twin`, and the twin's endpoint certificates. The primary gets the row only after the
+//!    voters have stored the twin record, so that the twin never acts on a record that a failover
+//!    could lose.
 //! 2. While the group is fenced, client sessions are ended. A handover writes its barrier only
 //!    after that, so that no client commit can follow the barrier.
-//! 3. The distributed AG changes only on an instance whose row has the current record, because the
-//!    statements check the record's serial. Outdated distributed AGs are dropped first, and then a
-//!    follower's old copies, which would block seeding.
+//! 3. The distributed AG changes only on an instance whose `quorate_twin` has the current twin
+//!    record, because the statements check the record's serial number. Outdated distributed AGs are
+//!    dropped first, and then a follower's old copies, which would block seeding.
 //! 4. The leader creates the new distributed AG, and the follower joins. Both wait for the
 //!    certificates, without which the endpoints cannot connect.
 //! 5. The primary sets its role in the distributed AG, then the required commit and the listener
@@ -49,8 +50,8 @@ fn on(replica: &ReplicaName, step: TwinStep) -> Step {
     Step::Twin { replica: replica.clone(), step: Box::new(step) }
 }
 
-/// The twin steps for a group whose primary serves. `is_stored`: the voters have stored the current
-/// twin record.
+/// Plans the statements that set up and maintain replication with the twin, for a group with a
+/// serving primary. `is_stored`: the voters have stored the current twin record.
 pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     let observation = view.observation;
     let pair = Pair::of(view);
@@ -63,8 +64,9 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     let row = row(view);
     let mut steps = Vec::new();
     for (name, instance) in fresh() {
-        // The twin reads the primary's row, so that row must not show a record that a failover
-        // could still lose.
+        // The twin reads table `quorate_twin` on this group's primary. So the primary publishes a
+        // new twin record only after the voters have stored it, when a failover can no longer lose
+        // it.
         let row = if is_stored || name != view.record.primary() { row.as_ref() } else { None };
         for step in grant_access(view, instance, row) {
             steps.push(on(name, step));
@@ -77,8 +79,8 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     steps
 }
 
-/// The row that the instances publish for the twin. `None`: this group's card or SQL Server version
-/// is not known yet.
+/// The state that this group publishes for its twin, as a row of `master.dbo.quorate_twin`. `None`:
+/// this group's connection card or SQL Server version is not known yet.
 fn row(view: &View<'_>) -> Option<Row> {
     let observation = view.observation;
     let record = view.record.twin.as_deref();
@@ -108,8 +110,9 @@ fn wants_synchronous(observation: &Observation, record: &TwinRecord) -> bool {
         || matches!(record.state, TwinState::Offering | TwinState::Fencing)
 }
 
-/// The heartbeat that is written on the primary for the twin every few seconds. `None`: no primary
-/// serves, or the primary's row lacks the current twin record.
+/// The heartbeat that the operator writes into the primary's `master.dbo.quorate_twin` every few
+/// seconds, for the twin to read. `None`: no primary is serving, or that table does not have the
+/// current twin record yet.
 pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
     let pair = Pair::observed(observation)?;
     let own = pair.fresh_primary().filter(|own| has_record(&pair, own))?;
@@ -146,9 +149,9 @@ fn trusts_all(observation: &Observation, twin: &Row) -> bool {
     observation.twin.instances.values().all(|instance| trust(instance, Some(twin)).is_empty())
 }
 
-/// The twin's name, if the rotation of an endpoint certificate has to wait for the twin.
-/// Certificates are rotated one at a time, and only after the twin has imported all current
-/// certificates. Otherwise the distributed AG could not reconnect.
+/// The twin's name, if rotating an endpoint certificate must wait because the twin has not imported
+/// all current certificates. Rotating another one before then could keep the distributed AG from
+/// reconnecting.
 pub fn holds_rotation<'a>(view: &View<'a>) -> Option<&'a GroupName> {
     let pair =
         Pair::of(view).filter(|pair| pair.has_twin() && view.observation.twin_spec().is_some())?;
@@ -177,12 +180,13 @@ fn has_record(pair: &Pair<'_>, instance: &OwnInstance) -> bool {
     instance.row.as_ref().is_some_and(|row| row.record.as_ref() == Some(pair.record))
 }
 
-/// The steps that let the twin's operator read this instance, and the twin's replicas connect to
-/// the mirroring endpoint.
+/// The statements that let the twin's operator log in to this instance and read the group's state,
+/// and let the twin's replicas connect to the mirroring endpoint.
 fn grant_access(view: &View<'_>, instance: &OwnInstance, row: Option<&Row>) -> Vec<TwinStep> {
     let observation = view.observation;
-    // A refused card gets no login if the group already has a twin record, or if the card has this
-    // group's name. The row is stored anyway, because other steps depend on it.
+    // If the pairing is refused, the twin still gets its login, unless this group was paired before
+    // or the twin has this group's name. The group's own state is published either way, because
+    // other statements depend on it.
     let is_accepted = pair::refused(observation).is_none();
     let card = twin::card(observation).filter(|card| {
         is_accepted || view.record.twin.is_none() && card.name != observation.group.name
@@ -216,8 +220,8 @@ fn trusted(instance: &OwnInstance) -> impl Iterator<Item = ReplicaName> {
     names.filter_map(|name| ReplicaName::new(name).ok())
 }
 
-/// The steps that import the endpoint certificates in the twin's row, and drop those of replicas
-/// that the row no longer lists.
+/// The statements that import the endpoint certificates that the twin publishes, and drop the
+/// certificates of replicas that the twin no longer lists.
 fn trust(instance: &OwnInstance, twin: Option<&Row>) -> Vec<TwinStep> {
     let partner = |replica: &ReplicaName| Peer { site: TWIN_SITE.into(), replica: replica.clone() };
     let lacking = twin
@@ -251,8 +255,8 @@ fn remove_twin(view: &View<'_>, name: &ReplicaName, instance: &OwnInstance) -> V
     links.map(drop).chain(others.map(|step| on(name, step))).collect()
 }
 
-/// Kills the client sessions that remain after the fence has closed. Once no client can commit, a
-/// handover writes its barrier into each database.
+/// Kills the client sessions that remain after the logon trigger was enabled. Once no client can
+/// commit, a handover writes a barrier (a last marker commit) into each database.
 fn end_sessions_then_barrier(pair: &Pair<'_>) -> Vec<Step> {
     let record = pair.record;
     let primary = pair.primary();
@@ -289,8 +293,8 @@ fn write_mark(view: &View<'_>, database: &DatabaseName, mark: Mark, value: &str)
     )
 }
 
-/// Clears the mark with which an upgrade declared the databases superseded. The caller uses these
-/// steps only when the fence is open again.
+/// Clears the extended property with which an upgrade marked the databases as superseded. The
+/// caller runs these statements only once the logon trigger admits clients again.
 pub fn reopened(view: &View<'_>) -> Vec<Step> {
     let own = Pair::of(view)
         .filter(|pair| pair.record.state.takes_writes())
@@ -301,7 +305,8 @@ pub fn reopened(view: &View<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// The next steps for the distributed AG and the copies on one instance.
+/// The next statements on one instance to create, change or drop the distributed AG, and to join,
+/// resume or drop the follower's database copies.
 fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
     let record = pair.record;
     if !has_record(pair, instance)
@@ -340,9 +345,9 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
             steps.extend(create_or_join(pair).map(change));
         }
     }
-    // A local failover in the leader may suspend the follower's copies, and so does the leader's
-    // promotion as the stage of an upgrade. Resuming is safe: the copies have no commits of their
-    // own.
+    // SQL Server may suspend the follower's databases when the leader has a local failover, or is
+    // an upgrade's stage and gets promoted. Resuming them is safe, because a follower has no
+    // commits of its own.
     if record.state == TwinState::Following {
         for database in suspended(instance, "SUSPEND_FROM_PARTNER") {
             steps.push(TwinStep::Shared(LinkStep::Resume { database: database.clone() }));
@@ -351,15 +356,15 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
     steps.into_iter().map(|step| on(name, step)).collect()
 }
 
-/// Drops outdated distributed AGs and then, on a follower, the copies that they replicated. A
-/// follower drops nothing without a heartbeat from its leader, because its copies may be the last
-/// that exist.
+/// Drops outdated distributed AGs and then, on a follower, the database copies that came through
+/// them. A follower drops nothing without a heartbeat from its leader, because its copies may be
+/// the last that exist.
 fn drop_outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<LinkStep> {
     let record = pair.record;
     let is_primary = name == pair.primary();
     let leader = pair.twin_is(TwinState::Leading);
-    // A secondary waits for the primary, which would otherwise replicate the outdated distributed
-    // AG to the secondary again.
+    // A secondary drops an outdated distributed AG only after the primary has. Otherwise the
+    // primary would replicate that AG to the secondary again.
     let waits = !is_primary && pair.links().any(|(number, ..)| number != record.link);
     if !record.state.leads() && leader.is_none() || waits {
         return vec![];
@@ -431,7 +436,9 @@ fn set_role(pair: &Pair<'_>, link: &GroupName) -> Option<LinkStep> {
         .then(|| LinkStep::Promote { link: link.clone(), unless_connected: false })
 }
 
-/// Corrects whether commits require the twin, or else the listener URLs of the distributed AG.
+/// The statement that makes the distributed AG match the twin record on whether commits must wait
+/// for the follower. If that already matches, the statement that corrects the listener URLs, if
+/// needed.
 fn set_settings(pair: &Pair<'_>, link: &GroupName, own: &OwnInstance) -> Option<LinkStep> {
     let required = pair.record.required;
     if pair.leads() && pair.has_role(Role::Primary) && own.required.contains(link) != required {
@@ -446,8 +453,8 @@ fn set_settings(pair: &Pair<'_>, link: &GroupName, own: &OwnInstance) -> Option<
         .then(|| LinkStep::SetLinkAddresses { link: link.clone(), members })
 }
 
-/// Sets the availability mode of the distributed AG. Each group has its own definition, so the
-/// follower copies the mode from the leader's row.
+/// Sets the distributed AG to synchronous or asynchronous commit. SQL Server keeps this setting
+/// separately in each group, so the follower copies the value that the leader publishes.
 fn set_mode(pair: &Pair<'_>) -> Option<TwinStep> {
     let (link, facts) = pair.link()?;
     let record = pair.record;

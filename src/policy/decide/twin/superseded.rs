@@ -1,5 +1,5 @@
-//! Proves that the leader has every commit of the follower's copies. A new distributed AG replaces
-//! those copies, so the follower accepts the new distributed AG only with that proof.
+//! Proves that the leader has every commit in the follower's databases. Joining a new distributed
+//! AG drops and reseeds those databases, so the follower joins only with that proof.
 
 use super::{copies, pair::Pair};
 use crate::{
@@ -15,7 +15,8 @@ use crate::{
     },
 };
 
-/// The proof that the copy on one instance may be dropped, or the reason to keep the copy.
+/// The proof that a follower's instance may drop its copy of database `name`, or else the reason to
+/// keep the copy.
 pub fn proof(
     pair: &Pair<'_>,
     leader: &Heartbeat,
@@ -71,8 +72,8 @@ fn successor(
     Successor::At { position, is_unbroken }
 }
 
-/// Why a follower keeps its copies although the leader has asked for reseeding. `None` does not
-/// permit dropping them: only [`take_link`] and [`proof`] do.
+/// Why a follower keeps its database copies although the leader has asked for reseeding. This is
+/// only for messages: even after `None`, dropping a copy needs [`take_link`] and [`proof`].
 pub fn why_kept(pair: &Pair<'_>) -> Option<KeptCopy> {
     let (theirs, leader) =
         pair.twin_heartbeat().filter(|(theirs, _)| theirs.state.leads() && !pair.leads())?;
@@ -108,8 +109,8 @@ fn judge_all(
         .collect()
 }
 
-/// The twin record with the leader's new distributed AG, if the leader has every commit of every
-/// copy.
+/// The follower's twin record, switched to the leader's new distributed AG. The switch reseeds the
+/// follower, so it is made only if the leader has every commit of the follower's databases.
 pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
     let (theirs, leader) = pair.twin_heartbeat()?;
     if theirs.state != TwinState::Leading
@@ -126,9 +127,9 @@ pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
     Some(TwinRecord { link: theirs.link, proven: proven.cloned().collect(), ..pair.record.clone() })
 }
 
-/// The time since which this group cannot have lost a commit, in Unix milliseconds. Since then the
-/// primary, or a data replica that follows the primary, has been running, and no failover was
-/// forced.
+/// The time since which this group cannot have lost a commit, in Unix milliseconds. Since then, the
+/// primary or a data replica that follows it has been running without a restart, and no failover
+/// was forced.
 pub fn unbroken_since(pair: &Pair<'_>) -> Option<i64> {
     let election = pair.view.record;
     let with_data = pair.observation.members().filter(|(name, ..)| {
