@@ -78,7 +78,8 @@ pub struct InFlight {
     /// Instances that refused one of Quorate's logins for a statement, with the times of the first
     /// and the last refusal.
     admin_refused: BTreeMap<ReplicaName, (Instant, Instant)>,
-    /// The versions of the password Secrets to which the refusals in `admin_refused` apply.
+    /// The UIDs and resourceVersions that the password Secrets had when SQL Server rejected the
+    /// logins in `admin_refused`.
     passwords: String,
     /// Former primaries that may still have client sessions from before their demotion. The
     /// operator keeps trying to end these sessions until it succeeds.

@@ -41,3 +41,20 @@ async fn a_refused_backup_pod_is_back_within_a_minute_after_the_cause_is_gone() 
     stage.until("the pod is back", seconds(45), |stage| has_pod(stage, "orders-backup-pod")).await;
     says(&stage, "Recoverable", "Continuous", 60).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_that_only_the_controller_gets_is_named_and_not_waited_out() {
+    let stage = Stage::ready(Setup::new(10_882)).await;
+    // The pod of a dry run lacks this label.
+    stage.plane.api.set_policy(Some(|object, others| {
+        let is_from_controller =
+            object["metadata"]["labels"]["controller-revision-hash"].is_string();
+        refuse_new_pods(object, others).filter(|_| is_from_controller)
+    }));
+    stage.plane.api.remove("user", "pods", "shop", "orders-2", None);
+    stage.pass(seconds(180)).await;
+    stage
+        .check(stage.message("Ready").contains("create Pod orders-2 failed"), "the event is named");
+    stage.plane.api.set_policy(None);
+    stage.until("the pod is back", seconds(30), |stage| has_pod(stage, "orders-2")).await;
+}

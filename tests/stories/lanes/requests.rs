@@ -1,9 +1,11 @@
-//! A group answers its requests in every state.
+//! A group answers its requests, and tells what it knows, in every state.
 
 use crate::{
     recovery::{protected, says, setup},
-    stage::{Setup, Stage, condition_of, seconds},
+    stage::{Setup, Stage, budget, condition_of, seconds, upgrade::SCRIPT},
+    upgrades::printed,
 };
+use quorate::cli::explain::explain;
 use serde_json::json;
 
 fn ask_for_both(stage: &Stage) {
@@ -76,4 +78,38 @@ async fn a_group_whose_first_spec_is_invalid_answers() {
     says(&stage, "Ready", "InvalidSpec", 10).await;
     ask_for_both(&stage);
     both_wait_for(&stage, "InvalidSpec").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retired_group_that_is_applied_again_starts_although_its_services_have_moved() {
+    budget(120_000);
+    let stage = Stage::ready(Setup::new(10_899)).await;
+    stage.writes_rows(1).await;
+    let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
+    printed::comes_to(&stage, &upgrade, "Succeeded").await;
+    printed::prune(&stage, &upgrade).await;
+    stage.apply();
+    let is_back =
+        |stage: &Stage| stage.group()["status"]["role"] == "Retired" && !stage.primary().is_empty();
+    stage.until("it knows its role and has a primary", seconds(150), is_back).await;
+    stage.pass(seconds(60)).await;
+    let conditions = stage.group()["status"]["conditions"].to_string();
+    assert!(!conditions.contains("orders-rw"), "{conditions}");
+    let reached = crate::world::cluster::resolve::resolve(&stage.plane.api, "orders-rw.shop.svc");
+    assert_eq!(reached, Some(stage.primary_of("orders-v2")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn explain_shows_each_lane_with_what_it_needs() {
+    let stage = Stage::ready(Setup::new(10_900)).await;
+    let login =
+        json!({ "name": "app", "passwordSecret": { "name": "missing", "key": "password" } });
+    stage.change(|spec| spec["logins"] = json!([login]));
+    says(&stage, "Ready", "LoginMissing", 10).await;
+    let observation = stage.health_port("operator").next("shop", "orders").await.unwrap();
+    let text = explain(&observation, false).unwrap();
+    assert!(
+        text.contains("  lane login app (needs nothing)\n    - login app on orders-0"),
+        "{text}"
+    );
 }

@@ -7,9 +7,7 @@ use super::cases::{Case, NOT_PLAYED, Target, Work, cases};
 use crate::{
     ordinary::login,
     recovery,
-    stage::{
-        Stage, budget, clients::direct, condition_of, in_a_world_of_its_own, is_long, seconds,
-    },
+    stage::{Stage, budget, clients::direct, condition_of, in_a_world_of_its_own, seconds},
     world::apiserver::link::Act,
 };
 use quorate::{decide::Step, model::format::Format};
@@ -143,15 +141,17 @@ async fn play(case: &Case, fault: Fault, seed: u64) {
     stage.fail(&format!("{} has not met the fault", case.kind));
 }
 
-/// Plays every kind. Without `QUORATE_LONG`, one statement and one write to Kubernetes.
-fn play_all(fault: Fault) {
+/// One statement and one write to Kubernetes.
+const SAMPLE: [&str; 2] = ["EnsureLogin", "ResizeClaims"];
+
+fn play_kinds(fault: Fault, is_wanted: impl Fn(&str) -> bool) {
     budget(120_000);
     let only = std::env::var("QUORATE_STEP").ok();
     let mut failed = Vec::new();
     for (number, case) in cases().iter().enumerate() {
         let is_played = match &only {
             Some(only) => only.split(',').any(|kind| kind == case.kind),
-            None => is_long() || ["EnsureLogin", "ResizeClaims"].contains(&case.kind),
+            None => is_wanted(case.kind),
         };
         if is_played {
             println!("case: {} {fault:?}", case.kind);
@@ -165,12 +165,24 @@ fn play_all(fault: Fault) {
 
 #[test]
 fn a_step_that_fails_for_ever_stops_no_other_work() {
-    play_all(Fault::Fails);
+    play_kinds(Fault::Fails, |kind| SAMPLE.contains(&kind));
 }
 
 #[test]
 fn a_step_that_hangs_for_ever_stops_no_other_work() {
-    play_all(Fault::Hangs);
+    play_kinds(Fault::Hangs, |kind| SAMPLE.contains(&kind));
+}
+
+#[test]
+#[ignore = "long"]
+fn no_other_kind_of_step_stops_other_work_when_it_fails() {
+    play_kinds(Fault::Fails, |kind| !SAMPLE.contains(&kind));
+}
+
+#[test]
+#[ignore = "long"]
+fn no_other_kind_of_step_stops_other_work_when_it_hangs() {
+    play_kinds(Fault::Hangs, |kind| !SAMPLE.contains(&kind));
 }
 
 #[test]

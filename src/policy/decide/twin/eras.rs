@@ -133,8 +133,9 @@ pub fn heard(pair: &Pair<'_>) -> Option<TwinRecord> {
 }
 
 /// Takes the lead in a handover, if every database has all commits of the old leader. The proof is
-/// the barrier, the old leader's last write. A restarted copy may not redo the barrier while
-/// neither twin leads, so log that is hardened beyond the last commit is accepted too.
+/// the barrier, the old leader's last write. After a restart, a copy might not redo the barrier
+/// while neither twin leads. So a copy also counts as complete if it has hardened log beyond the
+/// LSN that the old leader reported for its last commit.
 fn accept_handover(pair: &Pair<'_>, theirs: &TwinRecord) -> Option<TwinRecord> {
     let own = pair.fresh_primary()?;
     let change = theirs.change.as_ref().filter(|change| !change.forced)?;
