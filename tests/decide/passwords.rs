@@ -9,7 +9,7 @@ use quorate_policy::{
     },
     model::condition::ConditionType,
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// A healthy group while the Secrets are at version 2. `told` has the password version that each
 /// instance has stored.
@@ -72,7 +72,9 @@ fn each_login_has_its_own_step_and_the_operators_step_claims_no_password_of_thei
             Step::SetPassword { login, version, .. } => format!("{login} {version}"),
             other => panic!("{other:?}"),
         });
-        assert_eq!(Vec::from_iter(words), expected, "{stored}");
+        // Lanes have no order.
+        let expected = BTreeSet::from_iter(expected.into_iter().map(String::from));
+        assert_eq!(BTreeSet::from_iter(words), expected, "{stored}");
     }
 }
 
