@@ -157,7 +157,7 @@ fn of_replicas() -> Vec<Case> {
             .boxed_local()
         }),
         Case::new("StoreSettled", Target::Statement("orders-1", "SET settled")),
-        Case::new("Migrate", Target::Statement("orders-1", "quorate_format SET number = "))
+        Case::new("Migrate", Target::Statement("orders-1", "WHERE number < "))
             .after(|stage| set_older_format(stage, "orders-1").boxed_local()),
         Case::new("SetSeeding", on_primary("WITH (SEEDING_MODE = MANUAL)"))
             .except(Work::Reseeding, "the step starts the seeding"),

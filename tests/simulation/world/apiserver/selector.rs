@@ -40,6 +40,7 @@ impl Selector {
                 "type",
                 "reason",
                 "regarding.kind",
+                "regarding.name",
             ]
             .contains(&name)
             {
