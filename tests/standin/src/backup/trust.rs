@@ -13,9 +13,9 @@ use rustls::{
 use x509_parser::{parse_x509_certificate, time::ASN1Time};
 
 /// The certificates that an instance trusts. A server may show one of them itself, also one that is
-/// marked as a CA. This is inferred: OpenSSL accepts that, and SQL Server's guide for S3 allows
-/// self-signed certificates. The self-test of the `engine` workflow asks, because its store has
-/// such a certificate.
+/// marked as a CA. Seen on Linux: the tests of cmettler/fabricator-extension give MinIO such a
+/// certificate (`docker/certs/generate-certs.ps1`). The self-test of the `engine` workflow asks,
+/// because its store has one, too.
 #[derive(Debug)]
 pub struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
