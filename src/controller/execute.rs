@@ -15,7 +15,10 @@ use super::{
     },
 };
 use crate::{
-    decide::{Plan, lane::Lane},
+    decide::{
+        Plan,
+        lane::{Lane, PlanStep as _},
+    },
     k8s,
     leader::Permits,
     model::ReplicaName,
@@ -110,6 +113,17 @@ pub async fn execute<E: Executor, R>(
     execution.done
 }
 
+/// What became of the attempt to start a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Sent,
+    /// It is a write to Kubernetes, which the caller takes in the foreground.
+    ToBeWritten,
+    BacksOff,
+    /// It runs already, or is not due.
+    Skipped,
+}
+
 struct Execution<'a, E> {
     executor: &'a mut E,
     health: &'a Health,
@@ -123,16 +137,10 @@ impl<E: Executor> Execution<'_, E> {
         let mut is_complete = true;
         let mut writes = Vec::new();
         for step in wave {
-            if self.is_running(step) {
-                continue;
-            }
-            if self.executor.is_backing_off(step) {
-                self.done.is_backing_off = true;
-                is_complete = false;
-            } else if let Some(replica) = step.instance() {
-                self.send(step, replica, StepPosition::Chain).await;
-            } else {
-                writes.push(step);
+            match self.start(step, StepPosition::Chain).await {
+                Start::BacksOff => is_complete = false,
+                Start::ToBeWritten => writes.push(step),
+                Start::Sent | Start::Skipped => {}
             }
         }
         let running = self.executor.running();
@@ -141,22 +149,23 @@ impl<E: Executor> Execution<'_, E> {
     }
 
     async fn run_lanes(&mut self, lanes: Vec<&Lane<E::Step>>) {
-        let running = self.executor.running();
-        let earlier = running.len();
-        let steps: Vec<_> = lanes.iter().flat_map(|lane| not_held_up(lane, running)).collect();
+        let earlier = self.executor.running().len();
         let mut writes = Vec::new();
-        for step in steps {
-            if self.is_running(step) {
-                continue;
-            }
-            if self.executor.is_backing_off(step) {
-                self.done.is_backing_off = true;
-            } else if let Some(replica) = step.instance() {
-                self.send(step, replica, StepPosition::Lane).await;
-            } else if let Some(write) = self.executor.background_write(step) {
-                self.executor.running().push(RunningStep::write(step.clone(), write));
-            } else {
-                writes.push(step);
+        for lane in &lanes {
+            // An event announces the step before it, and is emitted only if that step starts.
+            let mut has_started = true;
+            for step in &lane.steps {
+                let is_event = step.lane().is_none();
+                if is_event && !has_started {
+                    continue;
+                }
+                let start = if !is_event && self.is_held_up(step, lane, earlier) {
+                    Start::Skipped
+                } else {
+                    self.start(step, StepPosition::Lane).await
+                };
+                has_started = matches!(start, Start::Sent | Start::ToBeWritten);
+                writes.extend((start == Start::ToBeWritten).then_some(step));
             }
         }
         // One at a time, so that a failed write keeps no other from being taken.
@@ -169,16 +178,37 @@ impl<E: Executor> Execution<'_, E> {
         self.done.is_backing_off |= !lanes.is_empty() && earlier > 0 && self.done.steps.is_empty();
     }
 
-    fn is_running(&mut self, step: &E::Step) -> bool {
-        self.executor.running().iter().any(|running| running.step == *step)
+    /// Whether a step would overtake one of its lane that still runs on the same instance, or in
+    /// Kubernetes. Only the first `earlier` running steps count, which earlier reconciles have sent.
+    fn is_held_up(&mut self, step: &E::Step, lane: &Lane<E::Step>, earlier: usize) -> bool {
+        self.executor.running().iter().take(earlier).any(|running| {
+            running.lane.as_ref() == Some(&lane.name) && running.step.instance() == step.instance()
+        })
     }
 
-    async fn send(&mut self, step: &E::Step, replica: &ReplicaName, position: StepPosition) {
-        if self.executor.is_due(step, position) {
-            let batches = self.executor.batches(step).await;
-            let running = RunningStep::send(step.clone(), replica, batches, self.permits);
-            self.executor.running().push(running);
+    /// Starts a step in the background, if it may run now.
+    async fn start(&mut self, step: &E::Step, position: StepPosition) -> Start {
+        if self.executor.running().iter().any(|running| running.step == *step) {
+            return Start::Skipped;
         }
+        if self.executor.is_backing_off(step) {
+            self.done.is_backing_off = true;
+            return Start::BacksOff;
+        }
+        let running = match step.instance() {
+            Some(_) if !self.executor.is_due(step, position) => return Start::Skipped,
+            Some(replica) => {
+                let batches = self.executor.batches(step).await;
+                RunningStep::send(step.clone(), replica, batches, self.permits)
+            }
+            None if position == StepPosition::Chain => return Start::ToBeWritten,
+            None => match self.executor.background_write(step) {
+                Some(write) => RunningStep::write(step.clone(), write),
+                None => return Start::ToBeWritten,
+            },
+        };
+        self.executor.running().push(running);
+        Start::Sent
     }
 
     /// Takes the writes, and waits for the running steps. Returns whether all have succeeded.
@@ -220,16 +250,6 @@ impl<E: Executor> Execution<'_, E> {
         self.done.failed |= !succeeded;
         succeeded
     }
-}
-
-/// The steps of a lane that would not overtake a step of that lane which still runs on the same
-/// instance, or in Kubernetes. The events of such a lane were sent with the running step.
-fn not_held_up<'a, S: Executable>(lane: &'a Lane<S>, running: &[RunningStep<S>]) -> Vec<&'a S> {
-    let of_lane = running.iter().filter(|running| running.lane.as_ref() == Some(&lane.name));
-    let busy: Vec<_> = of_lane.map(|running| running.step.instance()).collect();
-    let is_free =
-        |step: &&S| busy.is_empty() || step.lane().is_some() && !busy.contains(&step.instance());
-    lane.steps.iter().filter(is_free).collect()
 }
 
 /// The answers of steps that ran longer than the reconcile that sent them.

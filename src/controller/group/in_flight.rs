@@ -39,7 +39,7 @@ const fn pause_after(step: &Step) -> Duration {
         | Step::StartEndpoint { .. }
         | Step::EndSessions { .. } => Duration::from_secs(3),
         Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
-        Step::RestartEndpoint { .. } | Step::DeletePod(_) => Duration::from_secs(20),
+        Step::RestartEndpoint { .. } => Duration::from_secs(20),
         Step::RetryPods(_) => Duration::from_secs(15),
         Step::Cutover { .. } => Duration::from_secs(1),
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),

@@ -2,6 +2,7 @@
 
 mod cases;
 mod controllers;
+mod events;
 mod logins;
 mod requests;
 mod steps;

@@ -50,7 +50,7 @@ impl Step {
             Self::SetConnections { replica, .. } => {
                 &format!("setting secondary connections for {replica}")
             }
-            Self::SetSeeding { .. } => "setting the seeding mode",
+            Self::SetSeeding { replica, .. } => &format!("setting the seeding mode of {replica}"),
             Self::StoreEpoch { .. } => "storing the election epoch",
             Self::StopEndpoint { .. } => "stopping the endpoint",
             Self::Offline { .. } => "taking the replica OFFLINE",
