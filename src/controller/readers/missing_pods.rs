@@ -6,7 +6,7 @@
 use super::{ReadContext, Reader};
 use crate::{
     controller::runtime::background::Background,
-    k8s::Kube,
+    k8s::{Error, Kube},
     model::{Group, Mode, ReplicaName, workload::Workload},
     resources,
 };
@@ -80,7 +80,7 @@ async fn causes(
     let mut causes = BTreeMap::new();
     for (mode, replica) in missing {
         let name = group.name.stateful_set(mode);
-        let cause = match refusal(&kube, &group.namespace, &name, &replica).await {
+        let cause = match refusal_of_pod(&kube, &group, mode, &replica).await.ok().flatten() {
             Some(why) => MissingPodCause::Refused(format!("its pod is refused: {why:.300}")),
             None => MissingPodCause::Event(
                 kube.refused_pod(&group.namespace, "StatefulSet", &[name].into()).await,
@@ -91,8 +91,14 @@ async fn causes(
     Some(causes)
 }
 
-/// `None`: the pod would be admitted, or the dry run has no verdict.
-async fn refusal(kube: &Kube, namespace: &str, set: &str, replica: &ReplicaName) -> Option<String> {
-    let set = kube.get::<StatefulSet>(namespace, set).await.ok()??;
-    kube.refusal_of(&resources::pod_of(&json!(set), replica.as_str())).await.ok()?
+/// Why a pod that the StatefulSet creates now would be refused, by a dry run. `None`: it would not.
+pub async fn refusal_of_pod(
+    kube: &Kube,
+    group: &Group,
+    mode: Mode,
+    replica: &ReplicaName,
+) -> Result<Option<String>, Error> {
+    let set = kube.get::<StatefulSet>(&group.namespace, &group.name.stateful_set(mode)).await?;
+    let set = set.ok_or_else(|| Error::Retry("its StatefulSet does not exist".into()))?;
+    kube.refusal_of(&resources::pod_of(&json!(set), replica.as_str())).await
 }

@@ -3,7 +3,7 @@
 
 use crate::{
     controller::{
-        readers::{ReadContext, Reader},
+        readers::{ReadContext, Reader, missing_pods::refusal_of_pod},
         runtime::background::{Background, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL},
     },
     decide::Observation,
@@ -90,12 +90,7 @@ pub async fn check_successor(
 ) -> Result<(), Error> {
     let group = &observation.group;
     let Some(mode) = observation.replicas.get(replica).map(|it| it.mode) else { return Ok(()) };
-    let refusal = async {
-        let set = kube.get::<StatefulSet>(&group.namespace, &group.name.stateful_set(mode)).await?;
-        let set = set.ok_or_else(|| Error::Retry("its StatefulSet does not exist".into()))?;
-        kube.refusal_of(&resources::pod_of(&json!(set), replica.as_str())).await
-    };
-    match refusal.await {
+    match refusal_of_pod(kube, group, mode, replica).await {
         Ok(Some(why)) => Err(Error::Refused(format!("its successor would be refused: {why}"))),
         Err(error) if observation.settled_primary().is_some() => Err(error),
         Ok(None) | Err(_) => Ok(()),
