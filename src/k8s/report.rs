@@ -2,7 +2,7 @@
 
 use super::{Error, Kube, compare::contains, manager};
 use crate::{
-    api::{AvailabilityGroup, Kind, RollingUpgrade},
+    api::{AvailabilityGroup, GroupRequest, Kind, RollingUpgrade, is_finished},
     model::format,
 };
 use jiff::Timestamp;
@@ -15,7 +15,7 @@ use kube::{
     api::{ListParams, Patch, PatchParams, PostParams},
     core::object::HasStatus,
 };
-use serde::Serialize;
+use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 use std::{
     fmt::Display,
@@ -159,7 +159,12 @@ impl Kube {
     }
 
     /// Writes the status of a `Failover` or a `Backup`, unless another object has its name by now.
-    pub async fn answer<K: Kind>(&self, request: &K, status: &impl Serialize) -> Result<(), Error> {
+    /// A request that has ended meanwhile is never set back to waiting.
+    pub async fn answer<K: GroupRequest>(
+        &self,
+        request: &K,
+        status: &impl Serialize,
+    ) -> Result<(), Error> {
         let object = self.of(request);
         let status = serde_json::to_value(status)?;
         let named = ListParams::default().fields(&format!("metadata.name={}", object.name));
@@ -168,6 +173,10 @@ impl Kube {
         let Some(now) = found.iter().find(|found| found.uid() == request.uid()) else {
             return Ok(());
         };
+        let wanted = status.get("conditions").map(Vec::<Condition>::deserialize).transpose()?;
+        if is_finished(now.conditions()) && !is_finished(&wanted.unwrap_or_default()) {
+            return Ok(());
+        }
         self.apply_status(now, manager::STATUS, now.resource_version(), status).await.map(drop)
     }
 

@@ -1,12 +1,12 @@
 //! A failover works whatever else is wrong. For each field of the spec and each object of the
-//! group: it is broken, the operator restarts, and the primary is killed. Then it is put right, and
-//! the group is Ready again.
+//! group: it is broken, the operator restarts, and the primary is killed. A `Backup` is taken, or
+//! says why not. Then the mistake is put right, and the group is Ready again.
 //!
 //! `QUORATE_MISTAKE=tls` plays the cases that have this text in their name.
 
 use crate::{
     recovery,
-    stage::{Stage, in_a_world_of_its_own, is_long, seconds},
+    stage::{Stage, condition_of, in_a_world_of_its_own, is_long, seconds},
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, panic::catch_unwind};
@@ -142,6 +142,15 @@ fn set(stage: &Stage, field: &str, value: &Value) {
 }
 
 impl Mistake {
+    /// Whether a backup needs what is broken.
+    fn stops_backups(&self) -> bool {
+        match self {
+            Self::Field(field, ..) => field.starts_with("backup.store"),
+            Self::FieldWithoutHistory(..) => true,
+            Self::Deleted(_, name) | Self::Garbled(name) => *name == "store",
+        }
+    }
+
     fn make(&self, stage: &Stage) {
         let api = &stage.plane.api;
         match self {
@@ -215,6 +224,16 @@ async fn play(mistake: Mistake, seed: u64) {
     stage.until("written again", seconds(30), |stage| stage.ledger.acknowledged() > before).await;
     for client in clients {
         client.stop().await;
+    }
+    let request = ("spec", json!({ "availabilityGroup": "orders" }));
+    stage.with(("quorate.dev/v1alpha1", "Backup"), ("shop", "now"), request);
+    let answer = |stage: &Stage| {
+        condition_of(&stage.plane.api.find("backups", "shop", "now").unwrap(), "Succeeded")
+    };
+    stage.until("the Backup is answered", seconds(30), |stage| answer(stage).is_some()).await;
+    if !mistake.stops_backups() {
+        let is_taken = |stage: &Stage| answer(stage).is_some_and(|(status, _)| status == "True");
+        stage.until("the backup is taken", seconds(300), is_taken).await;
     }
 
     match mistake {

@@ -2,7 +2,7 @@
 
 use super::rolling_upgrade::Verification;
 use crate::{
-    api::condition::{find, holds},
+    api::{GroupRequest as _, condition::find, is_finished},
     model::{backup::Provider, condition::ConditionType},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -373,6 +373,6 @@ impl Backup {
 
     /// Whether it has ended, successfully or not. It is never taken again.
     pub fn finished(&self) -> bool {
-        self.answer().and_then(holds).is_some()
+        is_finished(self.conditions())
     }
 }

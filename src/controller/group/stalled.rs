@@ -2,8 +2,8 @@
 //! newer Quorate, or a panic.
 
 use super::{
+    orphans,
     status::{self, metrics},
-    writes::{answered, answered_backup},
 };
 use crate::{
     api::{AvailabilityGroup, condition::stalled},
@@ -31,21 +31,21 @@ pub async fn refused(
     if let Err(error) = shared.kube.status(object, &status).await {
         errors.failed(shared, object, UNWRITTEN, &error);
     }
-    answer_requests(shared, object, reason).await;
+    orphans::hold(shared, object, reason, errors).await;
 }
 
 /// Reports that an `AvailabilityGroup` cannot be deserialized.
 pub async fn unreadable(shared: &Shared, object: &Guarded, why: &str, errors: &mut ErrorEvents) {
     errors.unreadable(shared, object, why).await;
     show(shared, object, &stalled(Reason::InvalidSpec, ""));
-    answer_requests(shared, object, Reason::InvalidSpec).await;
+    orphans::hold(shared, object, Reason::InvalidSpec, errors).await;
 }
 
 /// Reports that a newer Quorate has written the status.
 pub async fn too_new(shared: &Shared, object: &Guarded, too_new: TooNew, errors: &mut ErrorEvents) {
     errors.too_new(shared, object, too_new).await;
     show(shared, object, &stalled(Reason::NewerFormat, ""));
-    answer_requests(shared, object, Reason::NewerFormat).await;
+    orphans::hold(shared, object, Reason::NewerFormat, errors).await;
 }
 
 /// Reports in the group's status that its reconcile loop has panicked. The other status fields are
@@ -54,32 +54,6 @@ pub async fn fault(shared: &Shared, key: &Key, why: &str) {
     let Ok(Some(object)) = shared.kube.group(&key.0, &key.1).await else { return };
     refused(shared, &object, Reason::OperatorFault, why, &mut ErrorEvents::default()).await;
     shared.announce(&object, true, Reason::OperatorFault, why);
-}
-
-/// Writes into the status of new `Failover` and `Backup` objects that they are waiting for this
-/// stalled group. A failed write is retried by the next reconcile.
-async fn answer_requests(shared: &Shared, group: &impl Resource, reason: Reason) {
-    let namespace = group.namespace().unwrap_or_default();
-    let name = group.name_any();
-    let message = format!("waiting for {name} ({reason}): see its condition Ready");
-    for guarded in shared.stores.failovers.within(&namespace, |_| true) {
-        if let Ok(request) = &guarded.0
-            && request.spec.availability_group == name
-            && request.status.as_ref().is_none_or(|status| status.conditions.is_empty())
-        {
-            let status = answered(request, None, None, reason, &message, shared.wall());
-            let _ = shared.kube.answer(request, &status).await;
-        }
-    }
-    for guarded in shared.stores.backups.within(&namespace, |_| true) {
-        if let Ok(request) = &guarded.0
-            && request.spec.availability_group == name
-            && request.status.as_ref().is_none_or(|status| status.conditions.is_empty())
-        {
-            let status = answered_backup(request, None, &message, shared.wall());
-            let _ = shared.kube.answer(request, &status).await;
-        }
-    }
 }
 
 /// Publishes only the condition metrics of a group that cannot be reconciled, and removes its other

@@ -3,7 +3,6 @@
 
 use super::{
     Observation, Plan, Reason, Step, backup, clone,
-    diagnose::View,
     failover::switchover,
     growth, hibernation,
     maintain::{connection, migration, setup, upkeep},
@@ -47,7 +46,7 @@ pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Electing], copied_instances),
     (&[Running, Electing], formats),
     (&[Running, Electing], broken_pods),
-    (&[Running, Electing], missing_pods),
+    (&[Running, Electing, Hibernating], missing_pods),
     (&[Running], backup_history),
     (&[Running, Hibernating, Refused], connection_secrets),
     (&[Running, Hibernating, Refused, NewerFormat], volume_sizes),
@@ -119,19 +118,20 @@ fn waiting_hibernation(PartInput { observation, plan, .. }: &PartInput<'_>) -> A
 /// Tells `Failover` objects why they wait. While the group runs, `twin` answers those that ask for
 /// another leader.
 fn failover_requests(PartInput { observation, state, plan, .. }: &PartInput<'_>) -> Addition {
-    let mut steps = Vec::from_iter(switchover::report_waiting(observation, plan));
-    let is_judged = matches!(state, Running | Electing) && observation.record.is_some();
+    let is_running = matches!(state, Running | Electing);
+    let mut steps = Vec::from_iter(switchover::report_waiting(observation, plan, is_running));
+    let is_judged = is_running && observation.record.is_some();
     if !is_judged && let Some(request) = &observation.twin.request {
-        // A request with a message may have begun before the group came into this state.
-        if request.message.is_none() {
-            steps.extend(switchover::not_started(&request.name, None, plan.reason));
-        }
+        let reported = request.message.as_ref();
+        steps.extend(switchover::waiting(&request.name, reported, "waiting", plan.reason));
     }
     Addition::steps(steps)
 }
 
 fn backup_requests(PartInput { observation, state, plan, .. }: &PartInput<'_>) -> Addition {
-    let serves = |view: View<'_>| view.record.is_settled() && view.primary_serves();
-    let starts_jobs = *state == Running && View::of(observation).is_some_and(serves);
+    let is_planned = |step: Step| plan.steps().any(|planned| *planned == step);
+    let starts_jobs = *state == Running
+        && observation.settled_primary().is_some()
+        && backup::job_step(observation).is_none_or(is_planned);
     Addition::steps(backup::answers(observation, (!starts_jobs).then_some(plan.reason)))
 }

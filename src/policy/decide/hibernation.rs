@@ -209,7 +209,9 @@ fn waking(observation: &Observation) -> Option<Plan> {
         && view.primary_facts().is_none()
         && lasting(observation) < PRIMARY_START_TIMEOUT
     {
-        let message = format!("waiting for {} to start", view.record.primary());
+        let primary = view.record.primary();
+        let cause = view.error_of(primary).map(|why| format!(": {why}")).unwrap_or_default();
+        let message = format!("waiting for {primary} to start{cause}");
         return Some(Plan::new(Reason::Waking, message));
     }
     None

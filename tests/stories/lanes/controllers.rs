@@ -58,3 +58,17 @@ async fn a_refusal_that_only_the_controller_gets_is_named_and_not_waited_out() {
     stage.plane.api.set_policy(None);
     stage.until("the pod is back", seconds(30), |stage| has_pod(stage, "orders-2")).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_waking_group_names_a_refusal_and_does_not_wait_it_out() {
+    let stage = Stage::ready(Setup::new(10_883)).await;
+    stage.change(|spec| spec["hibernate"] = true.into());
+    says(&stage, "Ready", "Hibernated", 300).await;
+    stage.plane.api.set_policy(Some(refuse_new_pods));
+    stage.change(|spec| spec["hibernate"] = false.into());
+    stage.pass(seconds(85)).await;
+    stage.check(stage.message("Ready").contains("exceeded quota"), "the cause is named");
+    stage.plane.api.set_policy(None);
+    stage.until("the pod is back", seconds(20), |stage| has_pod(stage, "orders-0")).await;
+    stage.becomes_ready().await;
+}

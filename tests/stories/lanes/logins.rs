@@ -3,6 +3,7 @@
 use crate::{
     objects::warning,
     ordinary::login,
+    recovery::says,
     stage::{Setup, Stage, seconds},
 };
 use serde_json::json;
@@ -84,5 +85,20 @@ async fn a_refused_password_in_a_connection_secret_does_not_get_into_its_connect
     set_password(&stage, "shop-db", "VHlwZWQtd29yZC0z");
     let follows = |stage: &Stage| key(stage, "shop-db", "odbc").contains("Typed-word-3");
     stage.until("the strings follow", seconds(60), follows).await;
+    assert!(logs_in(&stage, "shop", "Typed-word-3").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_password_that_is_typed_during_hibernation_holds_after_it() {
+    let stage = with_three_logins(10_893).await;
+    stage.change(|spec| spec["hibernate"] = true.into());
+    says(&stage, "Ready", "Hibernated", 300).await;
+    // "Typed-word-3"
+    set_password(&stage, "shop-db", "VHlwZWQtd29yZC0z");
+    stage.pass(seconds(90)).await;
+    stage.change(|spec| spec["hibernate"] = false.into());
+    let follows = |stage: &Stage| key(stage, "shop-db", "odbc").contains("Typed-word-3");
+    stage.until("the strings follow", seconds(180), follows).await;
+    stage.becomes_ready().await;
     assert!(logs_in(&stage, "shop", "Typed-word-3").await);
 }

@@ -14,14 +14,17 @@ fn ask_for_both(stage: &Stage) {
     stage.ask("move", "orders-1");
 }
 
-/// Waits until both requests say that they wait, and why.
+/// Waits until a request says that it waits, and why.
+async fn waits_for(stage: &Stage, plural: &str, name: &str, cause: &str) {
+    let request = |stage: &Stage| stage.plane.api.find(plural, "shop", name).unwrap();
+    let names_cause = |stage: &Stage| request(stage)["status"].to_string().contains(cause);
+    stage.until(&format!("{plural}: {cause}"), seconds(20), names_cause).await;
+    assert_eq!(condition_of(&request(stage), "Succeeded").unwrap().0, "Unknown");
+}
+
 async fn both_wait_for(stage: &Stage, cause: &str) {
-    for (plural, name) in [("backups", "now"), ("failovers", "move")] {
-        let request = |stage: &Stage| stage.plane.api.find(plural, "shop", name).unwrap();
-        let names_cause = |stage: &Stage| request(stage)["status"].to_string().contains(cause);
-        stage.until(&format!("{plural}: {cause}"), seconds(20), names_cause).await;
-        assert_eq!(condition_of(&request(stage), "Succeeded").unwrap().0, "Unknown");
-    }
+    waits_for(stage, "backups", "now", cause).await;
+    waits_for(stage, "failovers", "move", cause).await;
 }
 
 async fn backup_succeeds(stage: &Stage) {
@@ -78,6 +81,31 @@ async fn a_group_whose_first_spec_is_invalid_answers() {
     says(&stage, "Ready", "InvalidSpec", 10).await;
     ask_for_both(&stage);
     both_wait_for(&stage, "InvalidSpec").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_answers_follow_when_a_paused_group_can_no_longer_be_reconciled() {
+    let stage = Stage::ready(Setup::new(10_901)).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    says(&stage, "Ready", "Paused", 10).await;
+    stage.ask("move", "orders-1");
+    waits_for(&stage, "failovers", "move", "paused").await;
+    stage.plane.api.change("newer", "availabilitygroups", "shop", "orders", |group| {
+        group["status"]["format"] = json!({ "number": 99, "needs": 98 });
+    });
+    waits_for(&stage, "failovers", "move", "NewerFormat").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_switchover_that_has_begun_says_that_the_group_was_paused() {
+    let stage = Stage::ready(Setup::new(10_902)).await;
+    stage.ask("move", "orders-1");
+    let has_begun = |stage: &Stage| !stage.election()["request"].is_null();
+    stage.until("it begins", seconds(10), has_begun).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    waits_for(&stage, "failovers", "move", "paused").await;
+    stage.change(|spec| spec["paused"] = false.into());
+    stage.until("it ends", seconds(60), |stage| stage.answer("move") == Some(true)).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,7 +30,7 @@ pub mod sets;
 pub mod upload;
 
 pub use reason::Reason;
-pub use requests::answers;
+pub use requests::{answers, job_step};
 
 use super::{
     Observation,
@@ -43,7 +43,7 @@ use crate::model::backup_spec::JobKind;
 /// `condition` is the reason that the group has without them.
 pub fn jobs(view: &View<'_>, condition: super::Reason) -> Addition {
     let observation = view.observation;
-    let mut steps = Vec::from_iter(requests::job_step(observation));
+    let mut steps = Vec::from_iter(job_step(observation));
     steps.extend(requests::review(observation));
     steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));
     steps.extend(restore::steps(observation));

@@ -69,8 +69,8 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
 }
 
 /// Writes into the status of a `Failover` why it has to wait, if the plan does nothing else for it.
-/// The same reason is written only once.
-pub fn report_waiting(observation: &Observation, plan: &Plan) -> Option<Step> {
+/// `is_running`: elections go on in the present state of the group.
+pub fn report_waiting(observation: &Observation, plan: &Plan, is_running: bool) -> Option<Step> {
     let request = observation.request.as_ref()?;
     let begun = |record: &Election| record.cause.request.as_ref() == Some(&request.uid);
     let is_served = |step: &Step| match step {
@@ -78,16 +78,24 @@ pub fn report_waiting(observation: &Observation, plan: &Plan) -> Option<Step> {
         Step::Record(record) => begun(record),
         _ => false,
     };
-    if observation.record.as_ref().is_some_and(begun) || plan.steps().any(is_served) {
+    let has_begun = observation.record.as_ref().is_some_and(begun);
+    // Clients wait during an election, so its progress is written only over an outdated message.
+    if plan.steps().any(is_served) || has_begun && is_running && request.message.is_none() {
         return None;
     }
-    not_started(&request.name, request.message.as_ref(), plan.reason)
+    let progress = if has_begun { "started" } else { "not started" };
+    waiting(&request.name, request.message.as_ref(), progress, plan.reason)
 }
 
 /// The answer to a `Failover` that the group's state holds up, unless its status has that answer.
-pub fn not_started(request: &str, reported: Option<&String>, reason: Reason) -> Option<Step> {
+pub fn waiting(
+    request: &str,
+    reported: Option<&String>,
+    progress: &str,
+    reason: Reason,
+) -> Option<Step> {
     let [cause, ..] = reason.explained();
-    let message = format!("not started: {cause}");
+    let message = format!("{progress}: {cause}");
     if reported == Some(&message) {
         return None;
     }

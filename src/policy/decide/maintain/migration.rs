@@ -17,8 +17,7 @@ use crate::{
 /// The steps that bring instances and pods to the current format. An instance whose role `plan`
 /// changes is migrated later.
 pub fn steps(observation: &Observation, plan: &Plan) -> Vec<Step> {
-    let serves = |view: View<'_>| view.record.is_settled() && view.primary_serves();
-    if !View::of(observation).is_some_and(serves) {
+    if observation.settled_primary().is_none() {
         return vec![];
     }
     let is_busy =
