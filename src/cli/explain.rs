@@ -13,7 +13,7 @@ use crate::{
         saved::{self, Saved},
         upgrade::{self, Action, UpgradeObservation},
     },
-    model::{backup_set::BackupSet, format::Format},
+    model::{backup_set::BackupSet, condition::ConditionType, format::Format},
 };
 use serde_json::Value;
 use std::{
@@ -115,7 +115,15 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
             );
         }
     }
-    out + &decision(plan, plan.reason.explained(), step_in_words)
+    // A plan with nothing to wait for does not make the group ready.
+    let ready = report.conditions.into_iter().find(|it| it.kind == ConditionType::Ready);
+    let (reason, message) = match (&observation.spec_error, ready) {
+        _ if !plan.reason.is_idle() => (plan.reason, plan.message.clone()),
+        (Some(error), _) => (decide::Reason::InvalidSpec, error.clone()),
+        (None, Some(ready)) if ready.reason != plan.reason => (ready.reason, ready.message),
+        (None, _) => (plan.reason, plan.message.clone()),
+    };
+    out + &decision(&Plan { reason, message, ..plan.clone() }, reason.explained(), step_in_words)
 }
 
 fn upgrade_in_words(observation: &UpgradeObservation, plan: &upgrade::Plan) -> String {

@@ -13,7 +13,7 @@ use crate::{
         connect::instances::Instances,
         execute::{self, Ended, Executor, RunningStep, StepPosition, StepResult},
         runtime::{
-            failures::{BACKOFF_THRESHOLD, Failures},
+            failures::{BACKOFF_THRESHOLD, Failures, GroupProgress},
             step::{Executable, PlanResult, STEP_WAIT_TIMEOUT},
             wakeups::Wakeup,
         },
@@ -22,7 +22,9 @@ use crate::{
     },
     decide::{
         self, Observation, Plan, Reason, Step,
+        lane::{Needs, PlanStep as _},
         observation::{Failing, Work},
+        reason::Effect,
         step::CutoverStep,
     },
     k8s,
@@ -68,6 +70,7 @@ impl Executable for Step {
     fn work(&self) -> Option<Work> {
         match self {
             Self::Route(_) => Some(Work::Route),
+            Self::StartJob(job) => Some(Work::StartJob(job.kind)),
             Self::StopEndpoint { .. } => Some(Work::StopEndpoint),
             Self::Cutover {
                 database,
@@ -77,6 +80,10 @@ impl Executable for Step {
             Self::JoinOldCopy { database, .. } => Some(Work::JoinOldCopy(database.clone())),
             _ => None,
         }
+    }
+
+    fn outlasts_elections(&self) -> bool {
+        !self.is_of_elections() && self.lane().is_some_and(|(_, needs)| needs == Needs::Nothing)
     }
 
     fn is_seldom(&self) -> bool {
@@ -210,7 +217,15 @@ impl Actor<'_> {
         in_flight.expire();
         in_flight.planned(plan);
         let running = in_flight.running.iter().map(|running| &running.step);
-        failures.retain(plan.steps().chain(running), plan.reason.is_idle());
+        let is_electing = plan.reason.has(Effect::Electing) || plan.reason == Reason::Promoted;
+        let progress = if is_electing {
+            GroupProgress::Electing
+        } else if plan.reason.is_idle() {
+            GroupProgress::Healthy
+        } else {
+            GroupProgress::Working
+        };
+        failures.retain(plan.steps().chain(running), progress);
         let done = execute::execute(plan, self, &shared.health, &shared.permits).await;
         if let Some(to) = &self.routed
             && !self.observation.routed.is_handed_over

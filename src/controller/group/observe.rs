@@ -216,6 +216,7 @@ fn first_facts(
         update: state.update.facts(object, group, wall),
         pending_volume: state.applied.pending_volume(),
         postponed: state.applied.is_postponed(object, group),
+        spec_error: state.spec.error().map(Into::into),
         ..Observation::new((**group).clone())
     };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);

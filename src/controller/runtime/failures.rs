@@ -19,11 +19,21 @@ pub const BACKOFF_THRESHOLD: Duration = Duration::from_secs(300);
 enum Until {
     /// The step is no longer in the plan.
     Unplanned,
+    /// The same, but not during an election, whose plans leave out most other work.
+    UnplannedWithPrimary,
     /// Nothing is wrong with the whole group. The plan contains the step in one pass, and no longer
     /// in the next.
     Healthy,
     /// Nothing: the work is no step of a plan.
     Success,
+}
+
+/// How far a plan says that its group is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum GroupProgress {
+    Electing,
+    Working,
+    Healthy,
 }
 
 struct FailedWork {
@@ -70,7 +80,13 @@ impl Failures {
 
     /// Stores how a step ended. A success removes its earlier failures.
     pub fn step(&mut self, step: &impl Executable, error: Option<String>, number: Option<i32>) {
-        let until = if step.is_seldom() { Until::Healthy } else { Until::Unplanned };
+        let until = if step.is_seldom() {
+            Until::Healthy
+        } else if step.outlasts_elections() {
+            Until::UnplannedWithPrimary
+        } else {
+            Until::Unplanned
+        };
         self.store(self.key(step), error, until, step.work(), number);
     }
 
@@ -124,13 +140,17 @@ impl Failures {
     pub fn retain<'a, S: Executable + 'a>(
         &mut self,
         planned: impl Iterator<Item = &'a S>,
-        is_healthy: bool,
+        progress: GroupProgress,
     ) {
         let planned: BTreeSet<_> = planned.map(|step| self.key(step)).collect();
         self.all.retain(|key, FailedWork { until, .. }| {
-            planned.contains(key)
-                || *until == Until::Success
-                || *until == Until::Healthy && !is_healthy
+            let stays = match until {
+                Until::Unplanned => false,
+                Until::UnplannedWithPrimary => progress == GroupProgress::Electing,
+                Until::Healthy => progress != GroupProgress::Healthy,
+                Until::Success => true,
+            };
+            stays || planned.contains(key)
         });
     }
 
@@ -163,12 +183,12 @@ mod tests {
             failures.step(step, Some("error 1".into()), Some(1));
         }
         failures.work("reading", Some("error 2".into()));
-        let mut left = |is_healthy| {
-            failures.retain::<Step>([].iter(), is_healthy);
+        let mut left = |progress| {
+            failures.retain::<Step>([].iter(), progress);
             failures.all().into_iter().map(|failing| failing.step).collect::<BTreeSet<_>>()
         };
-        assert_eq!(left(false), [seldom.title(), "reading".into()].into());
-        assert_eq!(left(true), ["reading".into()].into());
+        assert_eq!(left(GroupProgress::Working), [seldom.title(), "reading".into()].into());
+        assert_eq!(left(GroupProgress::Healthy), ["reading".into()].into());
         failures.work("reading", None);
         assert!(failures.all().is_empty());
     }

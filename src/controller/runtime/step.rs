@@ -25,6 +25,11 @@ pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
         None
     }
 
+    /// Whether its failure has nothing to do with which replica is primary.
+    fn outlasts_elections(&self) -> bool {
+        false
+    }
+
     /// Whether a plan contains the step only for a moment, and then again after minutes.
     fn is_seldom(&self) -> bool {
         false

@@ -2,14 +2,16 @@
 //! executes them.
 
 use super::{objects::ObjectWriter, observed::ObservedUpgrade, state::UpgradeState, traffic};
-use crate::controller::runtime::failures::BACKOFF_THRESHOLD;
 use crate::{
     api::{self, RollingUpgrade},
     controller::{
         connect::instances::Instances,
         execute::{self, Ended, Executor, RunningStep, StepResult, late_answers},
         group::status::stored::upgrade_of,
-        runtime::step::{Executable, PlanResult},
+        runtime::{
+            failures::{BACKOFF_THRESHOLD, GroupProgress},
+            step::{Executable, PlanResult},
+        },
         shared::Shared,
     },
     decide::{
@@ -186,7 +188,7 @@ impl Executor for UpgradeActor<'_> {
 impl UpgradeActor<'_> {
     /// Takes the steps of a plan.
     pub async fn execute(mut self, plan: &Plan) -> PlanResult {
-        self.state.failures.retain(plan.steps(), true);
+        self.state.failures.retain(plan.steps(), GroupProgress::Healthy);
         let shared = self.shared;
         execute::execute(plan, &mut self, &shared.health, &shared.permits).await
     }

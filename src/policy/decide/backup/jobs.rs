@@ -3,7 +3,7 @@
 use crate::{
     decide::{
         Observation, Step,
-        observation::{JobFacts, JobState},
+        observation::{JobFacts, JobState, Work},
     },
     model::{
         backup::JobOutcome,
@@ -35,10 +35,17 @@ pub fn outcome<'a>(observation: &'a Observation, job: &Job) -> Option<&'a JobOut
 /// "Job orders-drill runs", or why it does not.
 pub fn in_words(observation: &Observation, job: &Job) -> String {
     let name = format!("Job {}-{}", observation.group.name, job.kind);
+    let refusal = observation.failing.iter().find(|it| it.work == Some(Work::StartJob(job.kind)));
+    let wrong_secret = observation.backups.wrong_secrets.get(&job.store.secret);
     match facts(observation, job).map(|there| &there.state) {
-        None => format!("{name} is starting"),
+        None => match refusal {
+            Some(refusal) => format!("{name} cannot be created: {}", refusal.short()),
+            None => format!("{name} is starting"),
+        },
         Some(state) if state.is_running() => format!("{name} is running"),
-        Some(JobState::Runs(why)) => format!("the pod of {name} is not running yet: {why}"),
+        Some(JobState::Runs(why)) => {
+            format!("the pod of {name} is not running yet: {}", wrong_secret.unwrap_or(why))
+        }
         Some(JobState::Ended(_)) => format!("{name} has ended"),
     }
 }

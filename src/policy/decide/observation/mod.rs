@@ -31,7 +31,7 @@ use crate::model::{
     ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, ReplicaName, Role,
     SequenceNumber, Writers,
     backup::{Source, Store},
-    backup_spec::{Backup, ImportFrom, RestoreFrom},
+    backup_spec::{Backup, ImportFrom, JobKind, RestoreFrom},
     cutover::CutoverRecord,
     group_role::RoleRecord,
     hibernation::{Hibernation, HibernationPhase},
@@ -163,6 +163,9 @@ pub struct Observation {
     /// Whether the user changed more of the spec than `paused` while it is paused.
     #[serde(default)]
     pub postponed: bool,
+    /// What is wrong with the spec. `group` then has the last valid settings for that part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spec_error: Option<String>,
     /// The public certificates of the instances, as stored in the Secret `<name>-certificates`
     /// (DER, lower-case hex).
     pub certificates: BTreeMap<ReplicaName, String>,
@@ -220,6 +223,7 @@ pub enum Work {
     JoinOldCopy(DatabaseName),
     /// Adding a restored database to the group, or joining a copy of it.
     JoinRestored(DatabaseName),
+    StartJob(JobKind),
 }
 
 /// How many characters of an error get into messages. An instance may return text of any length.
@@ -381,6 +385,7 @@ impl Observation {
             twin: Box::default(),
             managed: Default::default(),
             postponed: false,
+            spec_error: None,
             certificates: BTreeMap::new(),
         }
     }
