@@ -8,6 +8,7 @@ use crate::{
         diagnose::{View, list},
         election::{Cause, OldPrimary},
         maintain::{commit_quorum, routing},
+        managed::spec_login,
         observation::{EXPIRED, Request},
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
@@ -63,7 +64,15 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
         view.member(name).map_or(0, |group| group.redo_queue() / LARGE_REDO_QUEUE_KIB)
     };
     let best = |name: &&ReplicaName| {
-        (redo(name), view.version(name), view.is_cordoned(name), outdated(name), name.ordinal())
+        let lacks_login = spec_login::absent_on(view, name).is_some();
+        (
+            lacks_login,
+            redo(name),
+            view.version(name),
+            view.is_cordoned(name),
+            outdated(name),
+            name.ordinal(),
+        )
     };
     candidates(view).filter(wanted).min_by_key(best)
 }
@@ -83,6 +92,9 @@ pub fn report_waiting(observation: &Observation, plan: &Plan, is_running: bool) 
     if plan.steps().any(is_served) || has_begun && is_running && request.message.is_none() {
         return None;
     }
+    if let Some(message) = locked_out(observation, request).filter(|_| is_running && !has_begun) {
+        return report(&request.name, request.message.as_ref(), Reason::LoginMissing, message);
+    }
     let progress = if has_begun { "started" } else { "not started" };
     waiting(&request.name, request.message.as_ref(), progress, plan.reason)
 }
@@ -95,7 +107,15 @@ pub fn waiting(
     reason: Reason,
 ) -> Option<Step> {
     let [cause, ..] = reason.explained();
-    let message = format!("{progress}: {cause}");
+    report(request, reported, reason, format!("{progress}: {cause}"))
+}
+
+fn report(
+    request: &str,
+    reported: Option<&String>,
+    reason: Reason,
+    message: String,
+) -> Option<Step> {
     if reported == Some(&message) {
         return None;
     }
@@ -169,10 +189,14 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if let Some(why) = illegal(view, request.target.as_ref()) {
         return answer(false, Reason::NotLegal, why.to_string());
     }
+    let target = target_of(view, request);
+    if target.is_some_and(|target| spec_login::absent_on(view, target).is_some()) {
+        return Continue(None);
+    }
     let cause = Cause {
         planned: true,
         request: Some(request.uid.clone()),
-        target: request.target.clone(),
+        target: target.cloned(),
         ..Cause::default()
     };
     Break(open_election(
@@ -180,6 +204,27 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
         OldPrimary::HandsOver,
         cause,
         &format!("requested by Failover {}", request.name),
+    ))
+}
+
+/// The replica that a planned request has to lead to. An election chooses by the log alone, so it
+/// is told whom to take if a candidate lacks a login.
+fn target_of<'a>(view: &View<'a>, request: &'a Request) -> Option<&'a ReplicaName> {
+    let lacks_login = |name| spec_login::absent_on(view, name).is_some();
+    request
+        .target
+        .as_ref()
+        .or_else(|| successor(view).filter(|_| candidates(view).any(lacks_login)))
+}
+
+/// Says that a request waits because clients could not log in afterwards.
+fn locked_out(observation: &Observation, request: &Request) -> Option<String> {
+    let view = View::of(observation)?;
+    let target = target_of(&view, request)?;
+    let logins = spec_login::absent_on(&view, target)?;
+    Some(format!(
+        "not started: {target} lacks login {logins}, whose clients would be locked out; see \
+         condition Ready of the group, or choose another replica"
     ))
 }
 

@@ -131,6 +131,18 @@ fn owns(on_primary: &Facts, login: &Login, database: &DatabaseName) -> bool {
     dbo.is_some_and(|dbo| on_primary.logins.get(&login.name) == Some(&dbo.sid))
 }
 
+/// The logins of the spec with which clients get in on the primary, and would not on this replica.
+pub fn absent_on(view: &View<'_>, replica: &ReplicaName) -> Option<String> {
+    let primary = view.primary_facts()?;
+    let there = view.facts(replica)?;
+    let names = view.observation.group.logins.iter().map(|login| &login.name);
+    list(names.filter(|name| {
+        name.as_str() != backup::LOGIN
+            && primary.logins.contains_key(*name)
+            && !there.logins.contains_key(*name)
+    }))
+}
+
 /// The members that hold data and do not have a login.
 fn lacking<'a>(view: &'a View<'_>, login: &'a Login) -> impl Iterator<Item = &'a ReplicaName> {
     let lacks = |facts: &Facts| facts.group.is_some() && !facts.logins.contains_key(&login.name);
