@@ -2,10 +2,12 @@
 //! the last valid spec.
 
 use super::{
-    AvailabilityGroup, FieldErrors, parse, parse::parse_leniently, size,
-    v1alpha1::pods::DeletionPolicy,
+    AvailabilityGroup, FieldErrors, parse,
+    parse::parse_leniently,
+    size,
+    v1alpha1::{AvailabilityGroupSpec, pods::DeletionPolicy},
 };
-use crate::model::Group;
+use crate::model::{Group, name::is_same};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -83,9 +85,11 @@ fn with_valid_parts(
     }
     let status = object.status.as_ref();
     let last_valid = last_valid.or_else(|| status?.last_valid_spec.as_deref());
-    if let Some((group, spec)) =
-        last_valid.and_then(|last| mix(object, last, &errors, prepare_image))
-    {
+    let mixed = last_valid.and_then(|last| {
+        let object = with_valid_logins(object, last, &errors)?;
+        mix(&object, last, &parse_leniently(&object, prepare_image).1, prepare_image)
+    });
+    if let Some((group, spec)) = mixed {
         let error =
             format!("{errors}; until then, that part of the spec keeps its last valid settings");
         return InForce { group: Some(group), spec: Some(spec), error: Some(error) };
@@ -110,6 +114,28 @@ fn shrunk(object: &AvailabilityGroup) -> Option<AvailabilityGroup> {
     let spec =
         size::shrink(&mut spec, &mut metadata).then(|| serde_json::from_value(spec))?.ok()?;
     Some(AvailabilityGroup { metadata, spec, status: object.status.clone() })
+}
+
+/// Replaces each login with an error by its last valid entry, so that the others take effect. No
+/// login is removed meanwhile, because the entry with the error may be meant as that one.
+fn with_valid_logins(
+    object: &AvailabilityGroup,
+    last: &str,
+    errors: &FieldErrors,
+) -> Option<AvailabilityGroup> {
+    let is_valid = |index: usize| {
+        let entry = format!("spec.logins[{index}]");
+        !errors.0.iter().any(|error| error.field.starts_with(&entry))
+    };
+    let listed = object.spec.logins.iter().enumerate();
+    let mut logins: Vec<_> = listed.filter(|(i, _)| is_valid(*i)).map(|it| it.1.clone()).collect();
+    if logins.len() < object.spec.logins.len() {
+        let mut kept = serde_json::from_str::<AvailabilityGroupSpec>(last).ok()?.logins;
+        kept.retain(|kept| logins.iter().all(|login| !is_same(&login.name, &kept.name)));
+        logins.extend(kept);
+    }
+    let spec = AvailabilityGroupSpec { logins, ..object.spec.clone() };
+    Some(AvailabilityGroup { spec, ..object.clone() })
 }
 
 /// Takes more and more parts from the last valid spec, until the whole is valid.
