@@ -82,7 +82,11 @@ pub fn unwanted_secrets(group: &Group) -> impl Iterator<Item = Value> {
 
 /// The Deployment, with just enough fields to delete it.
 pub fn unwanted_deployment(group: &Group) -> Value {
-    object(group, "apps/v1", "Deployment", &format!("{}-backup", group.name), true)
+    object(group, "apps/v1", "Deployment", &deployment_name(group), true)
+}
+
+pub fn deployment_name(group: &Group) -> String {
+    format!("{}-backup", group.name)
 }
 
 /// The Deployment of the pod that takes backups. Its probes decide nothing: no client waits for it,

@@ -20,17 +20,18 @@ use crate::{
     },
     k8s::{self, Kube, upgrade::JobView},
     model::{
-        DatabaseName, ReplicaName,
+        DatabaseName, Group, ReplicaName,
         backup::{BackupFault, BackupReport, JobOutcome, Problem, Store},
         backup_spec::JobKind,
         workload::Workload,
     },
     resources::{
         OWN_IMAGE,
-        backup::{BACKUP, COMPONENT, ID, STREAM, job_name},
+        backup::{BACKUP, COMPONENT, ID, STREAM, deployment_name, job_name},
     },
     sql::probe,
 };
+use k8s_openapi::api::apps::v1::Deployment;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -284,12 +285,23 @@ async fn read(
             .pods_with(&group.namespace, &format!("{BACKUP}={},{COMPONENT}={STREAM}", group.name))
             .await;
         reading.lacks_pod = pods.as_ref().is_ok_and(Vec::is_empty);
-        let why_silent = |pods: Vec<_>| {
-            pods.first().map_or_else(|| "the pod does not exist".into(), why_it_waits)
+        reading.silence = match pods.as_deref() {
+            Ok([pod, ..]) => why_it_waits(pod),
+            Ok([]) => match refusal_of_backup_pod(&kube, group).await {
+                Some(why) => format!("the pod is refused: {why:.300}"),
+                None => "the pod does not exist".into(),
+            },
+            Err(error) => error.to_string(),
         };
-        reading.silence = pods.map_or_else(|error| error.to_string(), why_silent);
     }
     Some(reading)
+}
+
+/// What the Deployment says about a pod that it cannot create.
+async fn refusal_of_backup_pod(kube: &Kube, group: &Group) -> Option<String> {
+    let found = kube.get::<Deployment>(&group.namespace, &deployment_name(group)).await.ok()??;
+    let mut conditions = found.status?.conditions?.into_iter();
+    conditions.find(|it| it.type_ == "ReplicaFailure" && it.status == "True")?.message
 }
 
 fn state(view: JobView) -> Option<JobState> {

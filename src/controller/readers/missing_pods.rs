@@ -22,7 +22,7 @@ const CAUSE_READ_INTERVAL: Duration = Duration::from_secs(10);
 /// After the last refused dry run, the events still name that cause until the controller retries.
 const OLD_EVENTS_PERIOD: Duration = Duration::from_secs(40);
 
-/// Why the pods of a StatefulSet are missing.
+/// Why a pod is missing.
 enum MissingPodCause {
     Refused(String),
     /// The newest event about a failed creation. It is empty if there is none.
@@ -32,7 +32,7 @@ enum MissingPodCause {
 #[derive(Default)]
 pub struct MissingPods {
     since: Option<Instant>,
-    causes: Background<BTreeMap<Mode, MissingPodCause>>,
+    causes: Background<BTreeMap<ReplicaName, MissingPodCause>>,
     last_refused: Option<Instant>,
 }
 
@@ -45,20 +45,19 @@ impl Reader for MissingPods {
         let ReadContext { observation, shared, instances, snapshot, .. } = context;
         let group = &instances.group;
         let missing = group.replicas.iter().filter(|(name, _)| !snapshot.pods.contains_key(*name));
-        let one_of_each: BTreeMap<_, _> =
-            missing.map(|(name, mode)| (*mode, name.clone())).collect();
-        if group.hibernate || one_of_each.is_empty() {
+        let missing: BTreeMap<_, _> = missing.map(|(name, mode)| (name.clone(), *mode)).collect();
+        if group.hibernate || missing.is_empty() {
             return *self = Self::default();
         }
         if self.since.get_or_insert_with(Instant::now).elapsed() < POD_CREATION_TIMEOUT {
             return;
         }
-        observation.upkeep.lacking_pods.extend(one_of_each.keys().copied().map(Workload::Replicas));
-        let ask = || causes(shared.kube.clone(), group.clone(), one_of_each);
+        observation.upkeep.lacking_pods.extend(missing.values().copied().map(Workload::Replicas));
+        let ask = || causes(shared.kube.clone(), group.clone(), missing);
         self.causes.ask(CAUSE_READ_INTERVAL, ask).await;
         let events_are_old = self.last_refused.is_some_and(|at| at.elapsed() < OLD_EVENTS_PERIOD);
-        for replica in observation.replicas.values_mut().filter(|replica| !replica.pod.exists) {
-            replica.pod.error = match self.causes.get().and_then(|all| all.get(&replica.mode)) {
+        for (name, replica) in observation.replicas.iter_mut().filter(|(_, it)| !it.pod.exists) {
+            replica.pod.error = match self.causes.get().and_then(|all| all.get(name)) {
                 Some(MissingPodCause::Refused(why)) => {
                     self.last_refused = Some(Instant::now());
                     Some(why.clone())
@@ -75,10 +74,10 @@ impl Reader for MissingPods {
 async fn causes(
     kube: Kube,
     group: Arc<Group>,
-    missing: BTreeMap<Mode, ReplicaName>,
-) -> Option<BTreeMap<Mode, MissingPodCause>> {
+    missing: BTreeMap<ReplicaName, Mode>,
+) -> Option<BTreeMap<ReplicaName, MissingPodCause>> {
     let mut causes = BTreeMap::new();
-    for (mode, replica) in missing {
+    for (replica, mode) in missing {
         let name = group.name.stateful_set(mode);
         let cause = match refusal_of_pod(&kube, &group, mode, &replica).await.ok().flatten() {
             Some(why) => MissingPodCause::Refused(format!("its pod is refused: {why:.300}")),
@@ -86,7 +85,7 @@ async fn causes(
                 kube.refused_pod(&group.namespace, "StatefulSet", &[name].into()).await,
             ),
         };
-        causes.insert(mode, cause);
+        causes.insert(replica, cause);
     }
     Some(causes)
 }

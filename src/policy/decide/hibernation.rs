@@ -75,8 +75,9 @@ pub fn next(observation: &Observation) -> HibernationMove {
         (true, Some(BlockingWrites)) => return block_writes(observation),
         (true, Some(BackingUp)) => match without_backup(observation) {
             Some((_, why)) => {
-                let message =
-                    format!("writes are blocked, and the last log backup is not complete: {why}");
+                let message = format!(
+                    "writes are blocked, and the last log backup is not complete: {why}; to serve again, remove spec.hibernate"
+                );
                 return Waits(waiting(observation), message);
             }
             None => enter(SecondariesStopped, Reason::Hibernating, "stopping the secondaries"),
@@ -95,10 +96,16 @@ pub fn next(observation: &Observation) -> HibernationMove {
 }
 
 /// What hibernation means for the condition of a group that runs with `plan`. A problem of the
-/// group itself keeps its reason.
+/// group itself keeps its reason until hibernation has begun.
 pub fn finding(observation: &Observation, plan: &Plan) -> Option<Finding> {
     match next(observation) {
         Waits(reason, message) if plan.reason.is_idle() => Some(Finding::Instead(reason, message)),
+        // Once it blocks writes, that is why clients cannot write.
+        Waits(reason, message)
+            if observation.hibernation.is_some() && observation.settled_primary().is_some() =>
+        {
+            Some(Finding::Before(reason, message))
+        }
         Waits(_, message) => Some(Finding::After(message)),
         Wakes => Some(Finding::Instead(Reason::Waking, plan.message.clone())),
         Acts(_) | Nothing => None,

@@ -37,6 +37,7 @@ async fn a_refused_backup_pod_is_back_within_a_minute_after_the_cause_is_gone() 
     stage.plane.api.set_policy(Some(refuse_new_pods));
     stage.plane.api.remove("user", "pods", "shop", "orders-backup-pod", None);
     stage.pass(seconds(400)).await;
+    stage.check(stage.message("Recoverable").contains("exceeded quota"), "the cause is named");
     stage.plane.api.set_policy(None);
     stage.until("the pod is back", seconds(45), |stage| has_pod(stage, "orders-backup-pod")).await;
     says(&stage, "Recoverable", "Continuous", 60).await;

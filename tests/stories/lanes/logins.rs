@@ -6,6 +6,7 @@ use crate::{
     recovery::says,
     stage::{Setup, Stage, seconds},
 };
+use quorate::cli::explain::explain;
 use serde_json::json;
 
 fn key(stage: &Stage, secret: &str, key: &str) -> String {
@@ -101,4 +102,58 @@ async fn a_password_that_is_typed_during_hibernation_holds_after_it() {
     stage.until("the strings follow", seconds(180), follows).await;
     stage.becomes_ready().await;
     assert!(logs_in(&stage, "shop", "Typed-word-3").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mistake_stays_reported_through_a_switchover() {
+    let stage = with_three_logins(10_894).await;
+    login(&stage, "reports", "tooplainword");
+    warning(&stage, "StepFails").await;
+    stage.ask("move", "orders-1");
+    for _ in 0..200 {
+        stage.pass(seconds(1) / 4).await;
+        stage.check(!stage.is_ready(), "it is called Ready");
+    }
+    assert_eq!(stage.answer("move"), Some(true));
+
+    let observation = stage.health_port("operator").next("shop", "orders").await.unwrap();
+    let text = explain(&observation, false).unwrap();
+    assert!(text.contains("StepFails: ") && !text.contains("no problems"), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_switchover_leads_to_no_replica_that_lacks_a_login() {
+    let stage = with_three_logins(10_884).await;
+    login(&stage, "app", "tooplainword");
+    warning(&stage, "StepFails").await;
+    stage.loses_its_volume("orders-1");
+    says(&stage, "Ready", "LoginMissing", 300).await;
+    let is_synchronized = |stage: &Stage| stage.group()["status"]["synced"] == "2/2";
+    stage.until("it is synchronized", seconds(120), is_synchronized).await;
+    stage.ask("move", "orders-1");
+    stage.pass(seconds(30)).await;
+    assert!(logs_in(&stage, "app", "First-word-1").await);
+    let request = stage.plane.api.find("failovers", "shop", "move").unwrap()["status"].to_string();
+    assert!(request.contains("orders-1 lacks login app"), "{request}");
+
+    login(&stage, "app", "Second-word-1");
+    stage.until("it goes on", seconds(90), |stage| stage.answer("move") == Some(true)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invalid_login_holds_up_no_other() {
+    let stage = with_three_logins(10_885).await;
+    stage.change(|spec| {
+        let logins = spec["logins"].as_array_mut().unwrap();
+        logins[2]["databases"] = json!([{ "name": "typo" }]);
+        logins.push(json!({ "name": "new", "connectionSecret": "new-db" }));
+    });
+    says(&stage, "Ready", "InvalidSpec", 10).await;
+    stage.pass(seconds(60)).await;
+    for (user, secret) in [("new", "new-db"), ("shop", "shop-db")] {
+        assert!(logs_in(&stage, user, &key(&stage, secret, "password")).await, "{user}");
+    }
+    let observation = stage.health_port("operator").next("shop", "orders").await.unwrap();
+    let text = explain(&observation, false).unwrap();
+    assert!(text.contains("InvalidSpec: ") && !text.contains("no problems"), "{text}");
 }

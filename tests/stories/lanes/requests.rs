@@ -8,9 +8,13 @@ use crate::{
 use quorate::cli::explain::explain;
 use serde_json::json;
 
-fn ask_for_both(stage: &Stage) {
+fn ask_for_backup(stage: &Stage) {
     let spec = ("spec", json!({ "availabilityGroup": "orders" }));
     stage.with(("quorate.dev/v1alpha1", "Backup"), ("shop", "now"), spec);
+}
+
+fn ask_for_both(stage: &Stage) {
+    ask_for_backup(stage);
     stage.ask("move", "orders-1");
 }
 
@@ -106,6 +110,33 @@ async fn a_switchover_that_has_begun_says_that_the_group_was_paused() {
     waits_for(&stage, "failovers", "move", "paused").await;
     stage.change(|spec| spec["paused"] = false.into());
     stage.until("it ends", seconds(60), |stage| stage.answer("move") == Some(true)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_says_that_its_job_is_refused() {
+    let (stage, _bucket) = protected(setup(10_903)).await;
+    stage.plane.api.set_policy(Some(|object, _| {
+        (object["kind"] == "Job").then(|| "exceeded quota: jobs".into())
+    }));
+    ask_for_backup(&stage);
+    waits_for(&stage, "backups", "now", "exceeded quota").await;
+    stage.plane.api.set_policy(None);
+    backup_succeeds(&stage).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hibernation_that_blocks_writes_is_named_before_other_problems() {
+    let (stage, bucket) = protected(setup(10_904)).await;
+    let login =
+        json!({ "name": "app", "passwordSecret": { "name": "missing", "key": "password" } });
+    stage.change(|spec| spec["logins"] = json!([login]));
+    says(&stage, "Ready", "LoginMissing", 10).await;
+    bucket.set_key("another", "key");
+    stage.writes_rows(1).await;
+    stage.change(|spec| spec["hibernate"] = true.into());
+    stage.pass(seconds(60)).await;
+    assert_eq!(stage.condition("Available"), Some(("False".into(), "Hibernating".into())));
+    stage.check(stage.message("Available").contains("spec.hibernate"), "the way out is named");
 }
 
 #[tokio::test(start_paused = true)]

@@ -159,7 +159,11 @@ fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
     }
     if facts.expected_for < REPORT_TIMEOUT {
         let new = databases(observation)
-            .find(|name| has_moved(observation) || !observation.known_databases.contains(*name))?;
+            .find(|name| has_moved(observation) || !observation.known_databases.contains(*name));
+        let Some(new) = new else {
+            let message = "the backup pod has not reported since the pause";
+            return facts.was_paused.then(|| (Reason::BackupPaused, message.into()));
+        };
         return Some((Reason::FirstBackup, format!("{new} has no backup in this bucket yet")));
     }
     let is_reported =

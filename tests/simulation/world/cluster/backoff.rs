@@ -13,6 +13,7 @@ const MIN_RETRY_DELAY: Duration = Duration::from_millis(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(1_000);
 
 struct Refusal {
+    message: String,
     /// The generation and the annotations of the owner at that time.
     owner: Value,
     delay: Duration,
@@ -48,7 +49,13 @@ impl Backoff {
             "deprecatedLastTimestamp": api.clock().stamp(),
         });
         api.make(who, event);
-        self.0.insert(key, Refusal { owner: version, delay, retry_at: Instant::now() + delay });
+        let retry_at = Instant::now() + delay;
+        self.0.insert(key, Refusal { message: failure.message, owner: version, delay, retry_at });
+    }
+
+    /// Why a pod was refused last, unless it has been created since.
+    pub fn refusal(&self, namespace: &str, name: &str) -> Option<&str> {
+        Some(&self.0.get(&(namespace.into(), name.into()))?.message)
     }
 
     /// The namespaces in which a pod was refused.

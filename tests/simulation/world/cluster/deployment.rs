@@ -1,8 +1,10 @@
 //! The Deployment controller, for one pod or none. It has no ReplicaSets, and replaces the pod
-//! after each change of the spec.
+//! after each change of the spec. While the pod is refused, it has the condition `ReplicaFailure`
+//! (Kubernetes docs, "Deployments": failed Deployment).
 
 use super::{backoff::Backoff, jobs::new_pod};
 use crate::world::apiserver::ApiServer;
+use serde_json::json;
 
 const WHO: &str = "deployment controller";
 
@@ -17,6 +19,14 @@ pub(super) fn control(api: &ApiServer, namespace: &str, backoff: &mut Backoff) {
                 let mut pod = new_pod(&deployment, &name);
                 pod["metadata"]["labels"]["pod-template-hash"] = generation.into();
                 backoff.create_pod(api, WHO, &deployment, pod);
+                let failure = backoff.refusal(namespace, &name).map(|message| {
+                    json!([{ "type": "ReplicaFailure", "status": "True", "message": message }])
+                });
+                if deployment["status"]["conditions"] != json!(failure) {
+                    api.change(WHO, "deployments", namespace, text("name"), |it| {
+                        it["status"] = json!({ "conditions": failure });
+                    });
+                }
             }
             Some(pod)
                 if pod["metadata"]["labels"]["pod-template-hash"] != generation
