@@ -5,6 +5,7 @@
 
 pub mod condition;
 mod crd;
+pub mod fields;
 mod in_force;
 pub mod parse;
 pub mod schema;

@@ -7,6 +7,7 @@ use k8s_openapi::api::{
     core::v1::{ConfigMap, ContainerStateTerminated, Pod, Service, ServiceAccount, ServicePort},
     discovery::v1::EndpointSlice,
 };
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{
     ResourceExt,
     api::{ListParams, Patch, PatchParams},
@@ -28,6 +29,10 @@ pub struct ServiceView {
     pub selector: BTreeMap<String, String>,
     /// Its ports, in a form that can be applied to another Service.
     pub ports: Vec<Value>,
+    /// The ports of pods that its spec gives by number.
+    pub numbered_ports: BTreeSet<i32>,
+    /// The ports to which it leads now, also those that its spec gives by name.
+    pub pod_ports: BTreeSet<i32>,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
     /// The field managers that have set its selector.
@@ -97,6 +102,7 @@ impl Kube {
         for slice in slices {
             let service = slice.labels().get(SERVICE).and_then(|name| services.get_mut(name));
             let Some(service) = service else { continue };
+            service.pod_ports.extend(slice.ports.iter().flatten().filter_map(|port| port.port));
             for endpoint in slice.endpoints {
                 let Some(pod) = endpoint.target_ref.and_then(|target| target.name) else {
                     continue;
@@ -301,6 +307,12 @@ fn view(service: Service) -> ServiceView {
     });
     let selector_managers = entries.filter_map(|entry| entry.manager.clone()).collect();
     let spec = service.spec.unwrap_or_default();
+    let numbered_ports = spec.ports.iter().flatten().filter_map(|port| match &port.target_port {
+        None => Some(port.port),
+        Some(IntOrString::Int(number)) => Some(*number),
+        Some(IntOrString::String(_)) => None,
+    });
+    let numbered_ports = numbered_ports.collect();
     let ports = spec.ports.unwrap_or_default().into_iter().map(|port| {
         // The API server assigns the port on the nodes.
         let port = ServicePort { node_port: None, ..port };
@@ -310,6 +322,8 @@ fn view(service: Service) -> ServiceView {
         selector: spec.selector.unwrap_or_default(),
         selector_managers,
         ports: ports.collect(),
+        numbered_ports,
+        pod_ports: BTreeSet::new(),
         labels: service.metadata.labels.unwrap_or_default(),
         annotations: service.metadata.annotations.unwrap_or_default(),
         pods: BTreeMap::new(),

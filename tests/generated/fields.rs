@@ -65,7 +65,7 @@ const FREE: &[&str] = &[
      resources.requests",
     "storage.size storage.maxSize storage.log.size storage.log.maxSize storage.storageClassName",
     // Settings of the group's own instances, and of Quorate's work on them.
-    "collation edition certificateRotation acceptDataLoss",
+    "collation edition certificateRotation acceptDataLoss allowedDifferences retry",
     "update.restart update.window.schedule update.window.timeZone",
 ];
 

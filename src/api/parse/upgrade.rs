@@ -11,7 +11,7 @@ use crate::{
     },
     model::{
         GroupName,
-        upgrade::{Approval, DesiredUpgrade, Geo, Place, Script, Verification},
+        upgrade::{AGENT_JOBS, Approval, DesiredUpgrade, Geo, Place, Script, Verification},
     },
 };
 use std::{
@@ -67,6 +67,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         approved: spec.approved.iter().copied().collect(),
         abort: spec.abort.unwrap_or_default(),
         discards: spec.discard_stage_writes.unwrap_or_default(),
+        allowed_differences: allowed_differences(&mut validator, spec),
+        retry: spec.retry.as_ref().map(|value| validator.text("spec.retry", value)),
     };
     validator.require(
         desired.drain < desired.read_only,
@@ -75,6 +77,24 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         "lower it, or allow more time",
     );
     if validator.0.is_empty() { Ok(desired) } else { Err(FieldErrors(validator.0)) }
+}
+
+/// A field may be written with `spec.` before it, as messages have it.
+fn allowed_differences(validator: &mut Validator, spec: &RollingUpgradeSpec) -> BTreeSet<String> {
+    let known: Vec<_> = crate::api::fields::compared().chain([AGENT_JOBS]).collect();
+    let mut fields = BTreeSet::new();
+    for (i, given) in spec.allowed_differences.iter().enumerate() {
+        let name = given.trim().trim_start_matches("spec.");
+        match known.iter().find(|field| field.eq_ignore_ascii_case(name)) {
+            Some(field) => drop(fields.insert(field.to_string())),
+            None => validator.reject(
+                format!("spec.allowedDifferences[{i}]"),
+                format!("{given:?} is not compared"),
+                format!("remove it, or use one of {}", known.join(", ")),
+            ),
+        }
+    }
+    fields
 }
 
 fn extra_selector(validator: &mut Validator, traffic: &spec::Traffic) -> BTreeMap<String, String> {

@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
     printcolumn(name = "ReadOnly", type_ = "integer", json_path = ".status.readOnly.seconds"),
     printcolumn(name = "Online", type_ = "string", json_path = ".status.online"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].status"),
-    printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].reason", priority = 1),
+    printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].reason"),
     printcolumn(name = "Attempt", type_ = "integer", json_path = ".status.attempt", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     validation =
@@ -119,6 +119,16 @@ pub struct RollingUpgradeSpec {
     pub rehearsal: Option<RehearsalMode>,
     /// How long production may be read-only, and which logins may still connect to its primary.
     pub read_only: Option<ReadOnly>,
+    /// Fields of the stage's spec that are meant to differ from production's, such as `services`.
+    /// Any other difference that clients would notice holds the upgrade. With `agentJobs`, jobs
+    /// that the stage lacks do not hold it. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 20), inner(length(min = 1, max = 63)))]
+    pub allowed_differences: Vec<String>,
+    /// Any value, such as `"2"`. Change it to start another attempt after a rollback, or to repeat
+    /// a failed rehearsal, if neither script nor spec needs a correction.
+    #[schemars(extend("maxLength" = 40))]
+    pub retry: Option<Scalar>,
     /// Steps that wait for your approval. Default: none.
     pub approvals: Option<Approvals>,
     /// Approved steps: Start, Switch or Retire. Add Script after completing a failed script

@@ -133,7 +133,7 @@ async fn admin_secret(
 ) -> Result<Value, Error> {
     let group = &observation.group;
     let mut password = None;
-    if let Some(production) = desired::inherits_from(observation) {
+    if let Some(production) = desired::inherits_password_from(observation) {
         let secret = kube.secret(&group.namespace, &production.admin_secret()).await?;
         password = secret.and_then(|secret| text(&secret, resources::PASSWORD));
     }

@@ -9,7 +9,7 @@ use crate::{
         diagnose::list,
         observation::upgrade::UpgradeStep,
         reason::Effect,
-        upgrade::{Reason, Record, UpgradeObservation, protected},
+        upgrade::{Reason, Record, UpgradeObservation, need_for_old_version, protected},
     },
     model::{FenceState, condition::ConditionType, upgrade::RehearsalMode},
 };
@@ -33,7 +33,8 @@ pub fn all(
     // With `rehearsal: Only`, this is all that was asked for.
     let rehearsed = (step, reason) == (UpgradeStep::Rehearsing, Reason::Rehearsed)
         && observation.desired.rehearsal == Some(RehearsalMode::Only);
-    let mut all = vec![made(ConditionType::Ready, switched || rehearsed)];
+    let is_lost = reason == Reason::NewVersionLost;
+    let mut all = vec![made(ConditionType::Ready, switched && !is_lost || rehearsed)];
     let stalled = step == UpgradeStep::RolledBack
         || (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed)
         || reason.has(Effect::StallsUpgrade);
@@ -141,6 +142,9 @@ fn safe_to_retire(
     let Some(old) = &observation.production.found else {
         return (holds, observation.production.why_missing());
     };
+    if let Some(why) = need_for_old_version(observation).filter(|_| holds) {
+        return (false, format!("keep {}, since {why}", old.name));
+    }
     let mut sentences =
         vec![if holds { "the old version may be removed" } else { message }.to_owned()];
     let unsaved = status.without_backup.as_ref().filter(|it| it.until.is_none());

@@ -46,19 +46,27 @@ impl Logins {
         };
         let is_due = are_logins_decisive(record)
             || self.read_at.is_none_or(|at| at.elapsed() >= LOGIN_READ_INTERVAL);
+        let is_preparing = record.is_preparing();
         let compared = compared(observation);
         if is_due || !compared.keys().eq(self.found.keys()) {
-            self.read(compared.keys().cloned().collect(), instances).await;
+            self.read(compared.keys().cloned().collect(), instances, is_preparing).await;
         }
         for (place, facts) in compared {
             facts.objects = self.found.get(&place).cloned();
         }
     }
 
-    async fn read(&mut self, places: Vec<ReplicaKey>, instances: &BTreeMap<Slot, Instances>) {
+    async fn read(
+        &mut self,
+        places: Vec<ReplicaKey>,
+        instances: &BTreeMap<Slot, Instances>,
+        is_preparing: bool,
+    ) {
         *self = Self { read_at: Some(Instant::now()), ..Self::default() };
-        let answers =
-            join_all(places.iter().map(|(slot, replica)| ask(instances.get(slot), replica))).await;
+        let answers = join_all(
+            places.iter().map(|(slot, replica)| ask(instances.get(slot), replica, is_preparing)),
+        )
+        .await;
         self.found = places.into_iter().zip(answers).collect();
     }
 }
@@ -85,11 +93,16 @@ fn compared(observation: &mut UpgradeObservation) -> BTreeMap<ReplicaKey, &mut L
     compared
 }
 
-async fn ask(instances: Option<&Instances>, replica: &ReplicaName) -> Result<FoundObjects, String> {
+/// Jobs that are not copied are read only until the fence closes, to name those that the stage lacks.
+async fn ask(
+    instances: Option<&Instances>,
+    replica: &ReplicaName,
+    is_preparing: bool,
+) -> Result<FoundObjects, String> {
     let instances = instances.ok_or("its group is gone")?;
     let mut found = FoundObjects::default();
     read::kind(instances, replica, ObjectKind::Logins, &mut found).await?;
-    if instances.group.managed.copies(ObjectKind::Jobs) {
+    if is_preparing || instances.group.managed.copies(ObjectKind::Jobs) {
         read::kind(instances, replica, ObjectKind::Jobs, &mut found).await?;
     }
     if let Some(logins) = &mut found.logins {

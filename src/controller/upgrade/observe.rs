@@ -199,6 +199,7 @@ impl Observer {
             database = Some(DatabaseServices {
                 owners: traffic::owners(&surroundings.services, name),
                 certificate,
+                sa_password_differs: sa_password_differs(&instances),
             });
         }
         let mut observation = UpgradeObservation {
@@ -394,6 +395,14 @@ async fn read_logs(
     Some((primary.clone(), facts.logs.clone()))
 }
 
+fn sa_password_differs(instances: &BTreeMap<Slot, Instances>) -> bool {
+    let generated = |slot| {
+        let group = instances.get(&slot).filter(|it| it.group.pods.admin_generated)?;
+        Some(group.access.as_ref().ok()?.sa.as_ref()?.reveal())
+    };
+    generated(Slot::Production).zip(generated(Slot::Stage)).is_some_and(|(old, new)| old != new)
+}
+
 /// Whether a group exists, as far as an upgrade in the namespace `from` may know.
 fn exists(shared: &Shared, from: &str, namespace: &str, group: &GroupName) -> bool {
     shared.stores.group(&(namespace.into(), group.to_string())).is_some_and(|guarded| {
@@ -421,6 +430,7 @@ fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
         ready: pods().filter(|(pod, is_ready)| **is_ready && !is_unselected(pod)).count() as u32,
         pods: pods().count() as u32,
         unselected: pods().map(|(pod, _)| pod.clone()).filter(is_unselected).collect(),
+        ports: service.map(|it| &it.numbered_ports | &it.pod_ports).unwrap_or_default(),
     }
 }
 

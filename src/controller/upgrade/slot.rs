@@ -2,7 +2,7 @@
 //! replica.
 
 use crate::{
-    api::{AvailabilityGroup, condition::is_true},
+    api::{AvailabilityGroup, condition::is_true, fields},
     controller::{
         connect::{
             credentials::{Credentials, Urgency},
@@ -121,6 +121,7 @@ impl SlotObserver {
                     .filter(|it| it.name.as_str() != model::backup::LOGIN)
                     .map(|it| (it.name.clone(), it.password_secret.clone()))
                     .collect(),
+                fields: fields::hashes(&desired),
             },
             readers: snapshot.selects_readers(),
         };

@@ -75,7 +75,7 @@ pub fn read(
     let ignored = (mine != desired).then(|| {
         format!(
             "spec was changed after the attempt began: only approved, abort, discardStageWrites, \
-             oldPods, added approvals and rehearsal settings apply now, {rest}"
+             oldPods, allowedDifferences, added approvals and rehearsal settings apply now, {rest}"
         )
     });
     Ok((record, mine, ignored))

@@ -55,6 +55,7 @@ pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<Tr
         ours: is_offered || is_by_quorate(service) && label(service, UPGRADE).is_some(),
         selector_managers: is_offered.then(|| service.selector_managers.clone()),
         leads_to,
+        numbered_ports: service.numbered_ports.clone(),
     })
 }
 

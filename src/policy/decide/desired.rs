@@ -50,6 +50,13 @@ pub fn inherits_from(observation: &Observation) -> Option<&GroupName> {
     (stage_of.database.is_some() && !observation.has_had_databases()).then_some(&stage_of.group)
 }
 
+/// The same for a Secret with the `sa` password, which a stage takes again until the switch.
+pub fn inherits_password_from(observation: &Observation) -> Option<&GroupName> {
+    let stage_of = observation.group.stage_of.as_ref().filter(|it| it.database.is_some())?;
+    let is_stage = role::of(observation) == GroupRole::Stage;
+    inherits_from(observation).or(is_stage.then_some(&stage_of.group))
+}
+
 /// How much of `spec.logins` applies.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum LoginScope {

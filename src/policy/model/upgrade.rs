@@ -214,7 +214,16 @@ pub struct DesiredUpgrade {
     /// The user gives up what clients have written on the stage.
     #[serde(default)]
     pub discards: bool,
+    /// The fields in which the stage may differ from production, or [`AGENT_JOBS`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub allowed_differences: BTreeSet<String>,
+    /// Any text that the user chooses. A change asks for another attempt or rehearsal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<String>,
 }
+
+/// In `spec.allowedDifferences`, this stands for the jobs on the instances.
+pub const AGENT_JOBS: &str = "agentJobs";
 
 /// What `spec.geo` asks for: copies of production and of the stage in another region of this
 /// cluster.
@@ -294,7 +303,7 @@ impl DesiredUpgrade {
     /// with.
     #[must_use]
     pub fn amended(self, now: &Self, may_correct: bool) -> Self {
-        let Self { script, script_time, verify, read_only, drain, .. } =
+        let Self { script, script_time, verify, read_only, drain, retry, .. } =
             if may_correct { now } else { &self }.clone();
         Self {
             approved: now.approved.clone(),
@@ -310,6 +319,8 @@ impl DesiredUpgrade {
             verify,
             read_only,
             drain,
+            retry,
+            allowed_differences: now.allowed_differences.clone(),
             ..self
         }
     }
@@ -323,6 +334,7 @@ impl DesiredUpgrade {
             approved: none(),
             abort: false,
             discards: false,
+            allowed_differences: BTreeSet::new(),
             ..it.clone()
         };
         plain(self) != plain(other)

@@ -27,6 +27,7 @@ impl World {
     pub fn observe(&self) -> UpgradeObservation {
         let endpoint = |name: &str, version, ready| Endpoint {
             unselected: Default::default(),
+            ports: Default::default(),
             name: name.into(),
             selector: Some(selector(version)),
             ready,
@@ -40,6 +41,7 @@ impl World {
         };
         let traffic = self.traffic.as_ref().map(|endpoint| TrafficFacts {
             standby: None,
+            numbered_ports: Default::default(),
             selector: selector(if endpoint == "shop-v1" { "v1" } else { "v2" }),
             ours: true,
             selector_managers: None,

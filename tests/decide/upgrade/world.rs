@@ -113,6 +113,8 @@ impl World {
         };
         let desired = DesiredUpgrade {
             extra_selector: Default::default(),
+            allowed_differences: Default::default(),
+            retry: None,
             geo: None,
             name: "shop-v2".into(),
             namespace: "shop".into(),

@@ -32,7 +32,7 @@ async fn play(state: State, act: &Act) {
         return scene.admits_the_loss();
     }
     Box::pin(scene.recover(act)).await;
-    Box::pin(scene.audit(act)).await;
+    Box::pin(scene.audit()).await;
 }
 
 fn play_all(cases: impl Iterator<Item = (State, Act)>) {

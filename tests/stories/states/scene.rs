@@ -370,7 +370,7 @@ impl Scene {
     }
 
     /// Users write, no row is lost, the job runs where they write, and no dropped login is back.
-    pub async fn audit(mut self, act: &Act) {
+    pub async fn audit(mut self) {
         let writer = self.writer.take();
         let (stage, group) = self.serving();
         let writer = writer.unwrap_or_else(|| stage.client(3, seconds(2)));
@@ -378,10 +378,9 @@ impl Scene {
         stage.until("users write", seconds(60), |it| it.ledger.acknowledged() > before).await;
         writer.stop().await;
         let primary = stage.primary_of(&group);
-        // No backup has jobs, and that import had no instance yet. An upgrade copies them only if
-        // both specs ask for it.
+        // No backup has jobs, and that import had no instance yet.
         let is_new = matches!(self.state, State::Restoring | State::Import(ImportPhase::Restoring));
-        if is_new || group != stage.name() && *act == Act::Remove("serverObjects".into()) {
+        if is_new {
             stage.as_administrator(&primary, ADD_JOB).await.unwrap();
         }
         if group != stage.name() {

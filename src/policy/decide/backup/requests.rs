@@ -5,8 +5,10 @@ use crate::{
     decide::{
         self, Observation, Step,
         observation::{BackupRequest, JobState, TakenBackup},
+        role,
     },
     model::{
+        GroupRole,
         backup::{BackupFault, JobOutcome, PodTask, Problem},
         backup_spec::{Job, JobKind},
     },
@@ -79,7 +81,12 @@ fn state(observation: &Observation, request: &BackupRequest) -> RequestState {
     };
     match jobs::outcome(observation, &job) {
         Some(JobOutcome::Done(done)) => {
-            return RequestState::Ended(JobOutcome::Done(done.clone()), done.in_words());
+            let mut message = done.in_words();
+            if role::of(observation) == GroupRole::Retired {
+                message +=
+                    &format!("; {name} is retired, so this is not the data that users write");
+            }
+            return RequestState::Ended(JobOutcome::Done(done.clone()), message);
         }
         Some(JobOutcome::Failed(problem)) => {
             return refused(problem.cause, problem.message.clone());

@@ -103,6 +103,7 @@ pub struct Failure {
     Serialize,
     Deserialize,
     Display,
+    strum::EnumString,
     VariantArray,
     JsonSchema,
 )]

@@ -155,6 +155,10 @@ super::reasons! {
         "The stage can no longer be promoted or used.",
         "Production becomes writable again.",
         "Check the stage; retry on a fresh copy.";
+    NewVersionLost: Warning [Announced, StallsUpgrade],
+        "The group to which users were switched was deleted, or is empty.",
+        "Keeps the old version read-only.",
+        "Keep the old group. Apply the new one again, or go back.";
     Discarded: Warning [],
         "An administrator rolled back after the switch (`spec.discardStageWrites`).",
         "Fences the stage, reopens production as of the switch, and routes users there.",
@@ -183,7 +187,7 @@ super::reasons! {
     RolledBack: Note [],
         "Users are on production. The message says if the stage has commits that production lacks.",
         "Nothing.",
-        "See `status.record.failure`; correct the script or the spec to retry.";
+        "See `status.record.failure`; correct the cause, and run `kubectl quorate retry`.";
     Emptying: Note [],
         "After a correction, the abandoned attempt's copies are being removed from the stage.",
         "Drops that attempt's databases on the stage, then retries.",

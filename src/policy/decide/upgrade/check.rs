@@ -32,6 +32,7 @@ checks! {
         the label `quorate.dev/traffic`. The Services of `spec.traffic.database` do not exist yet, \
         or are production's.";
     PodsNotSelected: "The pods of both endpoints have the labels of `spec.traffic.extraSelector`.";
+    PortDiffers: "Your own traffic Service has no `targetPort` that only the old version serves.";
     SwitchRefused: "The API server admits, in a dry run, the Services and Jobs that are written once \
         production is read-only.";
     DatabaseNameDiffers: "`spec.traffic.database` is the stage's `spec.stageOf.database`, and the \
@@ -57,10 +58,13 @@ checks! {
         production's.";
     DatabaseInTheWay: "The stage has no databases on its instances.";
     LoginDiffers: "Logins on both sides have the same SID, which database users are mapped to, and \
-        the same password Secret.";
+        the same password Secret. With `spec.traffic.database`, `sa` has the same password.";
     KeysMissing: "The stage lists production's certificates, and has them on every replica. It lists \
         the passwords of production's database master keys.";
-    JobsIgnored: "If production synchronizes Agent jobs, so does the stage.";
+    JobsIgnored: "If production synchronizes Agent jobs, so does the stage. By `Start`, the stage \
+        has each enabled job of production, or excludes it.";
+    SpecDiffers: "A stage with `spec.stageOf` has production's value in each field that clients would \
+        notice, unless `spec.allowedDifferences` names the field.";
     TwinMissing: "Production and stage both have a twin, or neither has.";
     TwinNotReady: "Both twins follow, and their cluster has a healthy `RollingUpgrade` with the \
                    same name and script.";

@@ -4,12 +4,14 @@
 //! | File | Steps |
 //! |---|---|
 //! | `preflight.rs`, `check.rs`, `dry_run.rs` | Preflight: nothing is changed |
+//! | `differences.rs` | until the fence closes: what production has, and the stage lacks |
 //! | `prepare.rs` | PreparingStage to ReadyForUpgrade: production serves as before |
 //! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on one replica of the stage; what is recorded of it |
 //! | `freeze.rs` | ReadOnly, Synchronizing, Terminating: production is read-only |
 //! | `script.rs` | RunningScript, and the early start of its pod |
 //! | `stage_fence.rs`, `stage_writes.rs` | who may write on the stage before the switch; what a rollback leaves there |
 //! | `release.rs` | Verifying to Succeeded: the stage becomes production |
+//! | `retirement.rs` | after the switch: whether the old version is still needed |
 //! | `traffic.rs`, `left_behind.rs` | the Services that the switch routes; the connections that stay behind |
 //! | `logins.rs` | until the switch: the stage gets production's logins and their permissions |
 //! | `rollback.rs` | RollingBack: production gets its writers back |
@@ -21,6 +23,7 @@
 //! | `retry.rs`, `superseded.rs` | RolledBack, and the spec or script was corrected: the stage is emptied for another attempt |
 
 mod check;
+mod differences;
 mod discard;
 pub mod dry_run;
 mod follower;
@@ -40,6 +43,7 @@ pub mod rehearsal;
 mod rehearse;
 mod release;
 mod restored;
+mod retirement;
 mod retry;
 mod rollback;
 mod script;
@@ -60,6 +64,7 @@ pub use logins::{are_logins_decisive, are_logins_followed};
 pub use observation::UpgradeObservation;
 pub use plan::{Action, Plan};
 pub use record::{Approved, Cutover, Record};
+pub use retirement::need_for_old_version;
 pub use stage_writes::commits_to_check as stage_commits_to_check;
 pub use traffic::online;
 
@@ -74,7 +79,7 @@ use std::{collections::BTreeSet, time::Duration};
 use view::{UpgradeView, at, sql};
 
 /// What an administrator can do after an attempt was rolled back.
-const AGAIN: &str = "correct the script or the spec to retry on a fresh copy";
+const RETRY_ADVICE: &str = "to retry on a fresh copy, correct the script or change spec.retry";
 
 /// Decides what one pass does about what it observed.
 pub fn decide(observation: &UpgradeObservation) -> Plan {
@@ -129,6 +134,7 @@ fn plan(observation: &UpgradeObservation) -> Plan {
     if let Some(plan) = twins::switched_by_twin(observation, record)
         .or_else(|| restored::catch_up(observation))
         .or_else(|| stage_writes::forget_stale_discard(observation, record))
+        .or_else(|| retirement::if_lost(observation, record))
     {
         return plan;
     }
@@ -290,7 +296,7 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
                 _ if failure.reason == Reason::Discarded => discard::KEPT.into(),
                 _ if observation.desired.abort => "no retry while spec.abort is true".into(),
                 ScriptFacts::Wrong(why) => format!("cannot retry: spec.script: {why}"),
-                _ => AGAIN.to_string(),
+                _ => RETRY_ADVICE.to_string(),
             };
             let view =
                 UpgradeView::of(observation).filter(|view| view.stage.uid == record.inputs.stage);
@@ -299,6 +305,9 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
                 .map(|it| it + "; ")
                 .unwrap_or_default();
             format!("{} in {}: {}; {kept}{next}", failure.reason, failure.step, failure.message)
+        }
+        None if observation.stage.is_gone() => {
+            format!("users were switched to {}, which no longer exists", observation.stage.group)
         }
         None => format!("users are on {}{}", observation.stage.name(), discard::hint(observation)),
     };

@@ -154,6 +154,9 @@ pub struct ObjectSummary {
     /// The Secrets of `spec.logins`, each with its key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub passwords: BTreeMap<LoginName, (String, String)>,
+    /// A hash of each value of the spec that a stage has to share, by field and entry.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fields: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// The twin of a group, as the status of that group shows it.
@@ -182,6 +185,9 @@ pub struct Endpoint {
     /// Its pods that lack a label of `spec.traffic.extraSelector`. They do not count as ready.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unselected: BTreeSet<String>,
+    /// The ports of its pods to which it leads.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ports: BTreeSet<i32>,
 }
 
 /// Why a dry run did not pass, in the words of the API server.
@@ -208,6 +214,9 @@ pub struct TrafficFacts {
     pub selector_managers: Option<BTreeSet<String>>,
     /// Number of ready pods that it selects, by the endpoint to which they belong.
     pub leads_to: BTreeMap<String, u32>,
+    /// The ports of pods that it gives by number. The switch leaves those of an offered Service.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub numbered_ports: BTreeSet<i32>,
 }
 
 /// The Services of `spec.traffic.database`.
@@ -217,6 +226,9 @@ pub struct DatabaseServices {
     pub owners: [ServiceOwner; 2],
     /// Why a client that checks certificates would not get through the switch.
     pub certificate: Option<CertificateProblem>,
+    /// Whether both groups have generated Secrets for `sa`, with different passwords.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sa_password_differs: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

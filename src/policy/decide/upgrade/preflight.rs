@@ -1,7 +1,7 @@
 //! Preflight: runs queries only, and reports every problem at once, each with its remedy.
 
 use super::{
-    Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation,
+    Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation, differences,
     observation::{Participant, ScriptFacts, SlotFacts},
     traffic, twins,
 };
@@ -9,7 +9,7 @@ use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
     model::{
         DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, SecondaryConnections,
-        managed::ObjectKind, name::is_same, upgrade::FenceFacts, version::major,
+        name::is_same, upgrade::FenceFacts, version::major,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -114,27 +114,13 @@ fn problems(observation: &UpgradeObservation) -> Vec<String> {
         problems.extend(
             edition_problems(production).into_iter().chain(production_problems(production)),
         );
-        let stage = observation.stage.found.iter();
-        problems.extend(stage.flat_map(|stage| {
-            [
-                edition_problems(stage),
-                copy_problems(production, stage, "spec.stage"),
-                object_problems(production, stage),
-            ]
-            .concat()
-        }));
+        if let Some(stage) = &observation.stage.found {
+            problems.extend(edition_problems(stage));
+            problems.extend(copy_problems(production, stage, "spec.stage"));
+            problems.extend(differences::of_specs(observation, production, stage));
+        }
     }
     problems.extend(twins::problem(observation));
-    if let (Some(old), Some(new)) = (&observation.production.found, &observation.stage.found)
-        && old.recoverable.is_some()
-        && new.recoverable.is_none()
-    {
-        problems.push(Check::NotRecoverable.says(format_args!(
-            "spec.stage.availabilityGroup: production has backups, and the new version would have \
-             none; set spec.backup of {}",
-            new.name
-        )));
-    }
     problems.extend(script_problems(observation));
     problems
 }
@@ -242,7 +228,7 @@ pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<Stri
     group.into_iter().chain(endpoint).collect()
 }
 
-fn production_problems(group: &Participant) -> Vec<String> {
+pub fn production_problems(group: &Participant) -> Vec<String> {
     let subject = format!("spec.production.availabilityGroup: {}", group.name);
     let mut problems = Vec::new();
     if group.secondary_connections != SecondaryConnections::All {
@@ -294,20 +280,13 @@ fn production_problems(group: &Participant) -> Vec<String> {
 pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) -> Vec<String> {
     let subject = format!("{field}.availabilityGroup: {}", copy.name);
     let mut problems = Vec::new();
-    let is_listed = |name: &DatabaseName| {
-        copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
-    };
-    let unlisted = list(databases(production).iter().filter(|name| !is_listed(name)));
     if copy.databases > 0 && copy.objects.stage_of.is_none() {
         problems.push(Check::DatabasesInSpec.says(format_args!(
             "{subject} has databases in its spec, but will get production's; create it with \
              spec.stageOf, or without spec.databases"
         )));
-    } else if let Some(unlisted) = unlisted.filter(|_| copy.databases > 0) {
-        problems.push(Check::DatabasesInSpec.says(format_args!(
-            "{subject} would not restore {unlisted} after a disaster; add that to its \
-             spec.databases"
-        )));
+    } else {
+        problems.extend(unlisted_databases(production, copy, field));
     }
     let has_data = copy.facts.values().any(|facts| !facts.databases.is_empty());
     if has_data && copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production) {
@@ -317,16 +296,7 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
         )));
         return problems;
     }
-    let of =
-        |group: &Participant| group.primary_facts().and_then(|facts| major(&facts.server.version));
-    if let (Some(old), Some(new)) = (of(production), of(copy))
-        && old != new
-    {
-        problems.push(Check::VersionDiffers.says(format_args!(
-            "{subject} runs version {new} and production {old}; automatic seeding needs the same \
-             (error 946); set the same image"
-        )));
-    }
+    problems.extend(other_version(production, copy, field));
     problems.extend(other_logins(production, copy));
     let foreign = copy
         .facts
@@ -341,6 +311,36 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
         )));
     }
     problems
+}
+
+/// Databases of production that a copy with `spec.databases` does not list.
+pub fn unlisted_databases(
+    production: &Participant,
+    copy: &Participant,
+    field: &str,
+) -> Option<String> {
+    let is_listed = |name: &DatabaseName| {
+        copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
+    };
+    let unlisted = list(databases(production).iter().filter(|name| !is_listed(name)));
+    let unlisted = unlisted.filter(|_| copy.databases > 0)?;
+    Some(Check::DatabasesInSpec.says(format_args!(
+        "{field}.availabilityGroup: {} would not restore {unlisted} after a disaster; add that to \
+         its spec.databases",
+        copy.name
+    )))
+}
+
+pub fn other_version(production: &Participant, copy: &Participant, field: &str) -> Option<String> {
+    let old = major(&production.primary_facts()?.server.version)?;
+    let new = major(&copy.primary_facts()?.server.version)?;
+    (old != new).then(|| {
+        Check::VersionDiffers.says(format_args!(
+            "{field}.availabilityGroup: {} runs version {new} and production {old}; automatic \
+             seeding needs the same (error 946); set the same image",
+            copy.name
+        ))
+    })
 }
 
 pub fn edition_problems(group: &Participant) -> Vec<String> {
@@ -375,48 +375,6 @@ fn other_logins(production: &Participant, copy: &Participant) -> Vec<String> {
         ))
     };
     other.map(sentence).collect()
-}
-
-fn object_problems(production: &Participant, stage: &Participant) -> Vec<String> {
-    let name = &stage.name;
-    let [old, new] = [production, stage].map(|it| &it.objects.spec);
-    let mut problems = Vec::new();
-    if let Some(secret) = old.certificates.iter().find(|it| !new.certificates.contains(it)) {
-        problems.push(Check::KeysMissing.says(format_args!(
-            "{name} lacks a certificate of production; list Secret {secret} in its \
-             spec.encryption.certificates"
-        )));
-    } else if !old.certificates.is_empty() && !stage.objects.has_keys {
-        problems.push(Check::KeysMissing.says(format_args!(
-            "{name} has not installed its certificates; see its condition KeysAvailable"
-        )));
-    }
-    let has_key = |database: &&DatabaseName| {
-        new.master_keys.keys().any(|listed| is_same(listed.as_str(), database.as_str()))
-    };
-    if let Some(databases) = list(old.master_keys.keys().filter(|name| !has_key(name))) {
-        problems.push(Check::KeysMissing.says(format_args!(
-            "{name} could not open the master key of {databases}; give it spec.stageOf, and \
-             production's spec.databases with masterKeyPasswordSecret"
-        )));
-    }
-    // A copied login has production's password until its Secret changes.
-    let others = stage.objects.passwords.iter().filter(|(login, secret)| {
-        stage.objects.stage_of.is_some()
-            && production.objects.passwords.get(*login).is_some_and(|its| its != *secret)
-    });
-    if let Some(logins) = list(others.map(|(login, _)| login)) {
-        problems.push(Check::LoginDiffers.says(format_args!(
-            "{name} has another passwordSecret for {logins}; use production's until the switch"
-        )));
-    }
-    if old.copies(ObjectKind::Jobs) && !new.copies(ObjectKind::Jobs) {
-        problems.push(Check::JobsIgnored.says(format_args!(
-            "{name} would not run production's jobs; set its spec.serverObjects.agentJobs to \
-             Synchronize"
-        )));
-    }
-    problems
 }
 
 /// The end of a message. Empty if both groups are in one time zone.

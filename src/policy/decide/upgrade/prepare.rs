@@ -2,7 +2,7 @@
 //! before.
 
 use super::{
-    Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep,
+    Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep, differences,
     give_up::give_up,
     logins,
     observation::{Participant, ScriptFacts, ScriptJobState, SlotFacts},
@@ -311,8 +311,17 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
     }
+    let differences = differences::all(view).join("; ");
+    if !differences.is_empty() {
+        if view.record.allows(Approval::Start) {
+            return view.wait(Reason::PreflightFailed, differences).wave(started);
+        }
+        let message = format!("before you approve Start: {differences}");
+        return view.wait(Reason::AwaitingApproval, message);
+    }
     if !view.record.allows(Approval::Start) {
-        let message = "ready; to make production read-only and start, add Start to spec.approved";
+        let message =
+            format!("ready; to make production read-only and start, {}", view.ask(Approval::Start));
         return view.wait(
             Reason::AwaitingApproval,
             format!(

@@ -38,6 +38,9 @@ pub struct Rehearsal {
     pub subject: String,
     /// `spec.script.timeoutSeconds` when it began.
     pub timeout: u64,
+    /// `spec.retry` when it began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<String>,
     /// The secondary of the stage on which it runs.
     pub lent: ReplicaName,
     pub phase: RehearsalPhase,
@@ -115,10 +118,13 @@ pub fn subject(inputs: &Inputs) -> String {
 
 impl Rehearsal {
     /// Whether its result counts for these inputs at this moment. A script that has failed may pass
-    /// with more time.
+    /// with more time, or on corrected data.
     pub fn counts(&self, inputs: &Inputs, at: i64) -> bool {
         let has_passed = matches!(self.phase, RehearsalPhase::Over(RehearsalOutcome::Passed(_)));
-        (has_passed || self.timeout == inputs.desired.script_time.as_secs())
+        let desired = &inputs.desired;
+        let is_retried =
+            self.timeout != desired.script_time.as_secs() || self.retry != desired.retry;
+        (has_passed || !is_retried)
             && self.subject == subject(inputs)
             && at.saturating_sub(self.at) < MAX_REHEARSAL_AGE_MS
     }
@@ -231,7 +237,7 @@ impl Measured {
 pub fn failed(why: &str) -> String {
     format!(
         "{}; production was not touched. To fix: correct the script or spec.verify to rehearse \
-         again; to rerun it unchanged, change spec.script.timeoutSeconds",
+         again; to rerun it unchanged, change spec.retry",
         why.trim_end_matches('.')
     )
 }

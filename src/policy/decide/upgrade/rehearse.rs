@@ -102,6 +102,7 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
         script,
         subject,
         timeout,
+        retry: inputs.desired.retry.clone(),
         lent: lent.clone(),
         phase: RehearsalPhase::TakingOut,
         fence: None,

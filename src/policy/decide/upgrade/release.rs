@@ -110,8 +110,10 @@ pub fn switch(
     copies_lack: Option<String>,
 ) -> Plan {
     if !view.record.allows(Approval::Switch) {
-        let message = "verified; to route users to the stage, add Switch to spec.approved; \
-                       production is read-only meanwhile";
+        let message = format!(
+            "verified; to route users to the stage, {}; production is read-only meanwhile",
+            view.ask(Approval::Switch)
+        );
         let opens = stage_fence::admit(view, StageState::Open, Reason::Switching);
         return opens.unwrap_or_else(|| view.wait(Reason::AwaitingApproval, message));
     }
@@ -294,7 +296,8 @@ pub fn soak(view: &UpgradeView<'_>) -> Plan {
             false => online.into(),
         };
         let message = format!(
-            "users are on {online}; to retire the old version, add Retire to spec.approved{hint}"
+            "users are on {online}; to retire the old version, {}{hint}",
+            view.ask(Approval::Retire)
         );
         return view.wait(Reason::Switched, message);
     }

@@ -152,7 +152,21 @@ pub fn problems(observation: &UpgradeObservation) -> Vec<String> {
 
 /// Says why the switch would not get through, although both versions are there.
 pub fn switch_problem(observation: &UpgradeObservation) -> Option<String> {
-    unselected(observation).or_else(|| dry_run(observation))
+    unselected(observation).or_else(|| closed_port(observation)).or_else(|| dry_run(observation))
+}
+
+/// Says that the users' own Service leads to a port of the old version that the new one lacks.
+pub fn closed_port(observation: &UpgradeObservation) -> Option<String> {
+    let traffic = observation.traffic.as_ref().filter(|it| it.selector_managers.is_some())?;
+    let old = observation.production.endpoint.as_ref()?;
+    let new = observation.stage.endpoint.as_ref().filter(|it| it.pods > 0)?;
+    let open = list(&new.ports)?;
+    let closed = list(&(&traffic.numbered_ports & &old.ports) - &new.ports)?;
+    Some(Check::PortDiffers.says(format_args!(
+        "spec.traffic.service has targetPort {closed}, but Service {} leads to {open}; give the \
+         port one name in the pods of both versions, and use that as targetPort",
+        new.name
+    )))
 }
 
 /// Says which pods the traffic Service would leave out.

@@ -11,7 +11,7 @@ use crate::{
         backup,
         stage_fence::{StageFence, StageState},
         twin,
-        upgrade::PERMANENT_FENCE_END,
+        upgrade::{Approval, PERMANENT_FENCE_END},
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -76,6 +76,16 @@ impl<'a> UpgradeView<'a> {
     /// Goes on to another step by writing it into the record.
     pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
         Plan::write(self.record_in(step), reason, message)
+    }
+
+    /// How a person approves a step in the spec.
+    pub fn ask(&self, step: Approval) -> String {
+        let add = format!("add {step} to spec.approved");
+        if self.record.stale.contains(&step) {
+            format!("remove the earlier attempt's approval, apply, and then {add}")
+        } else {
+            add
+        }
     }
 
     /// Stays in the same step.
