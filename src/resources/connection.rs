@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 /// The type of such a Secret. Quorate overwrites no Secret of another one.
 pub const TYPE: &str = "servicebinding.io/sqlserver";
+pub const DATABASE: &str = "database";
+pub const USERNAME: &str = "username";
 
 /// Where a client connects. The strings have the timeouts that `docs/guides/clients.md` explains.
 pub struct Address<'a> {
@@ -132,8 +134,8 @@ pub fn secret(
         ("port", address.port.to_string()),
         ("read-only-host", read_only),
         ("read-only-port", group.pods.read_only.port().to_string()),
-        ("database", wanted.database.clone()),
-        ("username", login.to_string()),
+        (DATABASE, wanted.database.clone()),
+        (USERNAME, login.to_string()),
         (PASSWORD, password.into()),
         ("ca.crt", authorities.into()),
         ("certificates", authorities.into()),

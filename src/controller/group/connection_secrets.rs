@@ -60,7 +60,14 @@ impl Reader for ConnectionSecrets {
             Ok(access) if !known.is_empty() && !group.paused && !group.failover_only => access,
             _ => return self.outdated = Background::default(),
         };
-        observation.upkeep.unused_secrets = unused(shared, group, known);
+        let unused = unused(shared, group, known);
+        // A Secret that was renamed keeps a generated password until the new one has it.
+        let lacks_password = |(login, secret): (&Login, &ConnectionSecret)| {
+            login.password_secret.0 == secret.name && !access.logins.contains_key(&login.name)
+        };
+        if !listed(group).any(lacks_password) {
+            observation.upkeep.unused_secrets.clone_from(&unused);
+        }
 
         let services = desired::traffic_name(observation).unwrap_or(&group.name).clone();
         let authorities = access.trust.authorities(&snapshot.pods);
@@ -85,6 +92,7 @@ impl Reader for ConnectionSecrets {
                 authorities,
                 accepted,
                 has_users,
+                former: unused,
             })
         });
         let compare = || Arc::clone(&writer).outdated();
@@ -192,6 +200,8 @@ pub struct SecretWriter {
     /// The logins whose current password, as given in `access`, is already set on the primary.
     accepted: BTreeSet<LoginName>,
     has_users: bool,
+    /// The connection Secrets that have left the spec.
+    former: BTreeSet<String>,
 }
 
 impl SecretWriter {
@@ -218,17 +228,53 @@ impl SecretWriter {
     }
 
     /// Creates or updates the connection Secret `name`. `new_password` is used only if this Secret
-    /// is also the login's password Secret, and has no password yet.
+    /// is also the login's password Secret, and neither it nor a former one has a password.
     pub async fn write(&self, name: &str, new_password: &str) -> Result<(), Error> {
         let Some((login, secret)) = listed(&self.group).find(|(_, secret)| secret.name == name)
         else {
             return Ok(());
         };
         let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
-        match self.wanted(login, secret, live.as_ref(), new_password)? {
+        let former = if live.is_none() { self.former_secret(login).await? } else { None };
+        let password = former.as_ref().and_then(connection::password_in_strings);
+        let database = self.database(login, secret, former.as_ref());
+        let secret = &ConnectionSecret { database, ..secret.clone() };
+        match self.wanted(
+            login,
+            secret,
+            live.as_ref(),
+            password.as_deref().unwrap_or(new_password),
+        )? {
             Some(wanted) => self.kube.apply_over(&wanted, live.as_ref()).await,
             None => Ok(()),
         }
+    }
+
+    /// The connection Secret that this login had under another name.
+    async fn former_secret(&self, login: &Login) -> Result<Option<Secret>, Error> {
+        for name in &self.former {
+            let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
+            let is_own = |live: &Secret| {
+                live.labels().get(GROUP).is_some_and(|owner| owner == self.group.name.as_str())
+                    && text_of(live, connection::USERNAME) == Some(login.name.as_str())
+            };
+            if let Some(live) = live.filter(is_own) {
+                return Ok(Some(live));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The database in a Secret stays as long as the login has it, in whatever order the spec lists
+    /// them.
+    fn database(&self, login: &Login, secret: &ConnectionSecret, live: Option<&Secret>) -> String {
+        let mut names: Vec<_> = login.databases.keys().collect();
+        if names.is_empty() {
+            names.extend(self.group.databases.iter().map(|database| &database.name));
+        }
+        let present = live.and_then(|live| text_of(live, connection::DATABASE));
+        let kept = present.filter(|present| names.iter().any(|name| name.as_str() == *present));
+        kept.unwrap_or(&secret.database).into()
     }
 
     /// The desired content of a connection Secret. `None`: the Secret belongs to another group, or
@@ -240,11 +286,15 @@ impl SecretWriter {
         live: Option<&Secret>,
         new_password: &str,
     ) -> Result<Option<Value>, Error> {
-        if let Some(live) = live
-            && !self.may_write(live)?
-        {
+        let may_write = match live {
+            Some(live) => self.may_write(live)?,
+            None => self.may_create(&secret.name),
+        };
+        if !may_write {
             return Ok(None);
         }
+        let secret =
+            &ConnectionSecret { database: self.database(login, secret, live), ..secret.clone() };
         let present = live.and_then(|it| it.data.as_ref()?.get(PASSWORD));
         let present = present.map(|it| str::from_utf8(&it.0)).transpose().map_err(|_| {
             Error::Refused(format!("the password in Secret {} is not UTF-8 text", secret.name))
@@ -272,6 +322,12 @@ impl SecretWriter {
         }
     }
 
+    /// A stage or a retired group creates no Secret that another group names, because applications
+    /// would get its host.
+    fn may_create(&self, name: &String) -> bool {
+        self.has_users || !self.groups.iter().any(|other| other.secrets.contains(name))
+    }
+
     /// Whether this group may write an existing Secret. In a staged upgrade, the Secret moves with
     /// the applications from production to the stage and back, and keeps its password.
     fn may_write(&self, live: &Secret) -> Result<bool, Error> {
@@ -281,7 +337,7 @@ impl SecretWriter {
             return Err(not_ours(&name));
         }
         match self.groups.iter().find(|it| it.name == *owner) {
-            None => Ok(true),
+            None => Ok(self.has_users || owner == self.group.name.as_str()),
             Some(other) if other.has_users && self.has_users && other.secrets.contains(&name) => {
                 Err(Error::Refused(format!(
                     "Secret {name} leads clients to AvailabilityGroup {owner}; choose another \
@@ -291,6 +347,10 @@ impl SecretWriter {
             Some(_) => Ok(self.has_users),
         }
     }
+}
+
+fn text_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a str> {
+    str::from_utf8(&secret.data.as_ref()?.get(key)?.0).ok()
 }
 
 fn not_ours(name: &str) -> Error {
