@@ -1,10 +1,10 @@
-//! Commands that change one field of a spec: `kubectl quorate pause`, `resume`, `restart`,
-//! `hibernate`, `wake`, `approve` and `abort`.
+//! Commands that change one field of a group's spec: `kubectl quorate pause`, `resume`, `restart`,
+//! `hibernate` and `wake`.
 
 use super::{KubeSession, session::in_words};
 use crate::{
-    api::{AvailabilityGroup, Kind, RollingUpgrade, to_yaml},
-    model::{update::UpdateMode, upgrade::Approval},
+    api::{AvailabilityGroup, Kind, to_yaml},
+    model::update::UpdateMode,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ObjectMeta, jiff::Timestamp};
 use kube::{
@@ -12,16 +12,9 @@ use kube::{
     api::{Patch, PatchParams},
 };
 use serde_json::{Value, json};
-use std::time::Duration;
-use strum::VariantArray as _;
-use tokio::time::{Instant, sleep};
 
 /// The field manager of these changes.
 const MANAGER: &str = "kubectl-quorate";
-/// How long Quorate may take to notice that an old approval is gone, and how often the command
-/// checks.
-const APPROVAL_REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
-const APPROVAL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Stops all work on a group, or goes on with it.
 pub async fn pause(session: KubeSession, name: &str, paused: bool) -> Result<String, String> {
@@ -78,73 +71,6 @@ pub async fn restart(session: KubeSession, name: &str) -> Result<String, String>
     Ok(format!(
         "the pods of {name} restart {how}. For progress: kubectl quorate status {name} -n {}",
         session.namespace
-    ))
-}
-
-/// A step of an upgrade by its name.
-pub fn step(text: &str) -> Result<Approval, String> {
-    let found =
-        Approval::VARIANTS.iter().copied().find(|step| step.to_string().eq_ignore_ascii_case(text));
-    found.ok_or_else(|| "expected Start, Script, Switch or Retire".into())
-}
-
-/// Approves a step of an upgrade.
-pub async fn approve(session: KubeSession, name: &str, step: Approval) -> Result<String, String> {
-    let upgrade: RollingUpgrade = session.find(name).await?;
-    let mut steps: Vec<_> =
-        upgrade.spec.approved.iter().copied().filter(|other| *other != step).collect();
-    if is_old(&upgrade, step) {
-        let first = |error: String| {
-            format!(
-                "{step} was approved for an earlier attempt. Remove that approval first: {error}"
-            )
-        };
-        change(&session, &upgrade, json!({ "approved": steps })).await.map_err(first)?;
-        let began = Instant::now();
-        while is_old(&session.find(name).await?, step) {
-            if began.elapsed() > APPROVAL_REMOVAL_TIMEOUT {
-                return Err(format!(
-                    "an earlier attempt's approval of {step} was removed, but Quorate has not \
-                     noticed. To fix: check that the operator is running, then approve {step} \
-                     again"
-                ));
-            }
-            sleep(APPROVAL_POLL_INTERVAL).await;
-        }
-    }
-    steps.push(step);
-    change(&session, &upgrade, json!({ "approved": steps })).await?;
-    Ok(format!(
-        "{step} is approved. For progress: kubectl get rup {name} -n {} -w",
-        session.namespace
-    ))
-}
-
-/// Whether an approval belongs to an earlier attempt. It counts again when it was taken out of the
-/// spec and put back.
-fn is_old(upgrade: &RollingUpgrade, step: Approval) -> bool {
-    let record = upgrade.status.as_ref().and_then(|status| status.record.as_ref());
-    let old = record.and_then(|record| record.get("stale")?.as_array());
-    old.is_some_and(|old| old.contains(&json!(step)))
-}
-
-/// Gives an upgrade up, as long as users are not on the new version.
-pub async fn abort(session: KubeSession, name: &str) -> Result<String, String> {
-    let upgrade: RollingUpgrade = session.find(name).await?;
-    let online = upgrade.status.as_ref().and_then(|status| status.online.as_ref());
-    let record = upgrade.status.as_ref().and_then(|status| status.record.as_ref());
-    let switches = record.and_then(|record| record.get("switching")?.as_bool()).unwrap_or_default();
-    if switches || online.is_some() && online == upgrade.spec.stage.endpoint.as_ref() {
-        return Err(format!(
-            "users are on the new version, so {name} can no longer be cancelled. To switch back \
-             and lose their writes since then, see \"Back after the switch\" in \
-             docs/guides/upgrades.md"
-        ));
-    }
-    change(&session, &upgrade, json!({ "abort": true })).await?;
-    Ok(format!(
-        "{name} is cancelled: users stay on production, which accepts writes within seconds. No \
-         new attempt starts while spec.abort is true"
     ))
 }
 
@@ -218,11 +144,5 @@ mod tests {
             "labels": { "app.kubernetes.io/instance": "shop" }, "managedFields": [{ "manager": "kubectl" }],
         });
         assert_eq!(applied_by(by_hand), None);
-    }
-
-    #[test]
-    fn a_step_has_its_name_in_upper_or_lower_case() {
-        assert_eq!((step("Start"), step("retire")), (Ok(Approval::Start), Ok(Approval::Retire)));
-        assert!(step("Succeeded").is_err());
     }
 }

@@ -1,6 +1,12 @@
 //! Finds the cluster of a command in the way of kubectl.
 
-use super::{KubeSession, screen, session::in_words};
+use super::{
+    KubeSession,
+    exit::print_progress,
+    names::{self, Effect, FoundGroup},
+    screen,
+    session::in_words,
+};
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::{
@@ -79,6 +85,21 @@ impl Cluster {
         runtime.shutdown_timeout(Duration::from_millis(100));
         answer.map_err(|error| {
             context.map(|context| format!("context {context}: {error}")).unwrap_or(error)
+        })
+    }
+
+    /// The same for the group that a person means by `argument`. If that has another name, or users
+    /// are not on it, this says so first.
+    pub fn with_group<T>(
+        &self,
+        argument: &str,
+        effect: Effect,
+        work: impl AsyncFnOnce(KubeSession, &str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        self.with(async |session| {
+            let FoundGroup { name, note } = names::group(&session, argument, effect).await?;
+            note.iter().for_each(|note| print_progress(note));
+            work(session, &name).await
         })
     }
 

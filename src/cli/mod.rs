@@ -15,6 +15,8 @@ pub mod import;
 mod job;
 #[cfg(unix)]
 mod listen;
+mod migrations;
+pub mod names;
 pub mod operator;
 mod plugin;
 #[cfg(unix)]
@@ -26,6 +28,7 @@ pub mod print_upgrade;
 mod random;
 pub mod recovery;
 pub mod report;
+pub mod retire;
 #[cfg(unix)]
 mod run;
 mod screen;
@@ -40,6 +43,8 @@ pub mod sql;
 mod stage;
 pub mod status;
 pub mod twin;
+pub mod upgrade;
+pub mod upgrade_screen;
 pub mod why;
 
 pub use exit::Exit;
@@ -117,12 +122,7 @@ impl Cli {
         let command = Self::command().mut_subcommands(|it| {
             let is_hidden =
                 it.is_hide_set() || is_plugin && !PluginCommand::has_subcommand(it.get_name());
-            it.hide(is_hidden).mut_args(|argument| match argument.get_id().as_str() {
-                "group" | "upgrade" if argument.is_positional() => {
-                    argument.value_parser(session::without_kind)
-                }
-                _ => argument,
-            })
+            it.hide(is_hidden)
         });
         let matches = command
             .args_override_self(true)

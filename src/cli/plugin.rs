@@ -1,13 +1,17 @@
 //! The commands of `kubectl quorate`, which people run on their own machine.
 
 use super::{
-    Exit, assess, change,
+    Exit, KubeSession, assess, change,
     cluster::Cluster,
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
-    explain, failover, force, import, print_sql, print_upgrade, recovery, report,
+    explain, failover, force, import,
+    names::Effect::{self, Changes, Reads},
+    print_sql, print_upgrade, recovery, report, retire,
     screen::wrapped,
-    selftest, sql, status, twin, why,
+    selftest,
+    session::without_kind,
+    sql, status, twin, upgrade, why,
 };
 use crate::model::upgrade::Approval;
 use std::{
@@ -153,18 +157,35 @@ pub enum PluginCommand {
     },
     /// Approve a step of a staged upgrade
     Approve {
-        /// The RollingUpgrade
+        /// The RollingUpgrade, or the name of its database
         upgrade: String,
         /// Start, Script, Switch or Retire
-        #[arg(value_parser = change::step)]
+        #[arg(value_parser = upgrade::step)]
         step: Approval,
         #[command(flatten)]
         cluster: Cluster,
     },
     /// Cancel a staged upgrade before the switch
     Abort {
-        /// The RollingUpgrade
+        /// The RollingUpgrade, or the name of its database
         upgrade: String,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Start another attempt of a staged upgrade, or repeat its failed rehearsal
+    Retry {
+        /// The RollingUpgrade, or the name of its database
+        upgrade: String,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// List what is left of the version that a staged upgrade has replaced, or delete it
+    Retire {
+        /// The name of the database, or the AvailabilityGroup that is online
+        group: String,
+        /// Delete it, with its volumes; its backups stay
+        #[arg(long)]
+        delete: bool,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -207,6 +228,16 @@ pub struct GroupArguments {
     cluster: Cluster,
 }
 
+impl GroupArguments {
+    fn with(
+        &self,
+        effect: Effect,
+        work: impl AsyncFnOnce(KubeSession, &str) -> Result<String, String>,
+    ) -> Result<String, String> {
+        self.cluster.with_group(&self.group, effect, work)
+    }
+}
+
 impl PluginCommand {
     pub fn run(self) -> Exit {
         print_cluster_answer(match self {
@@ -233,10 +264,14 @@ impl PluginCommand {
                 }
                 answer => answer.map(|(text, _)| text),
             },
-            Self::Failover { group, to, to_twin, cluster } => paragraph(match to_twin {
-                true => cluster.with(|session| twin::hand_over(session, &group)),
-                false => cluster.with(|session| failover::failover(session, &group, to)),
-            }),
+            Self::Failover { group, to, to_twin, cluster } => paragraph(cluster.with_group(
+                &group,
+                Changes,
+                async |session, name| match to_twin {
+                    true => twin::hand_over(session, name).await,
+                    false => failover::failover(session, name, to).await,
+                },
+            )),
             Self::Force { group, to, accept, cluster, .. } => force(&group, to, accept, &cluster),
             Self::Selftest { wanted, cluster } => {
                 match cluster.with(|session| selftest::run(session, &cluster, &wanted)) {
@@ -245,52 +280,75 @@ impl PluginCommand {
                 }
             }
             Self::Assess(arguments) => return assess::run(&arguments),
-            Self::Card(it) => it.cluster.with(|session| twin::card(session, &it.group)),
-            Self::Pause(it) => {
-                paragraph(it.cluster.with(|session| change::pause(session, &it.group, true)))
-            }
-            Self::Resume(it) => {
-                paragraph(it.cluster.with(|session| change::pause(session, &it.group, false)))
-            }
+            Self::Card(it) => it.with(Reads, twin::card),
+            Self::Pause(it) => paragraph(
+                it.with(Changes, async |session, name| change::pause(session, name, true).await),
+            ),
+            Self::Resume(it) => paragraph(
+                it.with(Changes, async |session, name| change::pause(session, name, false).await),
+            ),
             Self::Hibernate(it) => {
-                paragraph(it.cluster.with(|session| change::hibernate(session, &it.group, true)))
+                paragraph(it.with(Changes, async |session, name| {
+                    change::hibernate(session, name, true).await
+                }))
             }
-            Self::Wake(it) => {
-                paragraph(it.cluster.with(|session| change::hibernate(session, &it.group, false)))
-            }
-            Self::Restart(it) => {
-                paragraph(it.cluster.with(|session| change::restart(session, &it.group)))
-            }
+            Self::Wake(it) => paragraph(it.with(Changes, async |session, name| {
+                change::hibernate(session, name, false).await
+            })),
+            Self::Restart(it) => paragraph(it.with(Changes, change::restart)),
             Self::Backup { group, keep_days, cluster } => {
-                paragraph(cluster.with(|session| recovery::backup(session, &group, keep_days)))
+                paragraph(cluster.with_group(&group, Reads, async |session, name| {
+                    recovery::backup(session, name, keep_days).await
+                }))
             }
-            Self::Restore { wanted, print, cluster } if print.print_sql => {
+            Self::Restore { mut wanted, print, cluster } if print.print_sql => {
+                wanted.group = without_kind(&wanted.group).into();
                 print_sql::run(&wanted, &print, &cluster)
             }
             Self::Restore { wanted, cluster, .. } => {
-                cluster.with(|session| recovery::restore(session, wanted))
+                let effect = if wanted.database.is_some() { Changes } else { Reads };
+                cluster.with_group(&wanted.group.clone(), effect, async |session, name| {
+                    recovery::restore(session, recovery::Wanted { group: name.into(), ..wanted })
+                        .await
+                })
             }
-            Self::Import { wanted, cluster } => cluster.with(async |session| {
-                let pods = Arc::new(import::KubectlExec::new(&cluster.kubectl(&session.namespace)));
-                let answer = import::import(session, wanted, pods.clone()).await;
-                pods.close();
-                answer
-            }),
-            Self::Lines { group, cluster } => {
-                cluster.with(|session| recovery::lines(session, &group))
+            Self::Import { mut wanted, cluster } => {
+                cluster.with_group(&wanted.group.clone(), Changes, async |session, name| {
+                    wanted.group = name.into();
+                    let kubectl = cluster.kubectl(&session.namespace);
+                    let pods = Arc::new(import::KubectlExec::new(&kubectl));
+                    let answer = import::import(session, wanted, pods.clone()).await;
+                    pods.close();
+                    answer
+                })
             }
-            Self::PrintUpgrade { wanted, cluster } => {
-                cluster.with(|session| print_upgrade::print_upgrade(session, wanted))
+            Self::Lines { group, cluster } => cluster.with_group(&group, Reads, recovery::lines),
+            Self::PrintUpgrade { mut wanted, cluster } => {
+                cluster.with_group(&wanted.group.clone(), Reads, async |session, name| {
+                    wanted.group = name.into();
+                    print_upgrade::print_upgrade(session, wanted).await
+                })
             }
             Self::Approve { upgrade, step, cluster } => {
-                paragraph(cluster.with(|session| change::approve(session, &upgrade, step)))
+                paragraph(cluster.with(|session| upgrade::approve(session, &upgrade, step)))
             }
             Self::Abort { upgrade, cluster } => {
-                paragraph(cluster.with(|session| change::abort(session, &upgrade)))
+                paragraph(cluster.with(|session| upgrade::abort(session, &upgrade)))
             }
-            Self::Connect(it) => it.cluster.with(|session| connect::connect(session, &it.group)),
+            Self::Retry { upgrade, cluster } => {
+                paragraph(cluster.with(|session| upgrade::retry(session, &upgrade)))
+            }
+            Self::Retire { group, delete, cluster } => {
+                cluster.with_group(&group, Reads, async |session, name| {
+                    retire::retire(session, name, delete).await
+                })
+            }
+            Self::Connect(it) => it.with(Reads, connect::connect),
             Self::Sql { group, read, on, query, cluster } => {
-                let place = cluster.with(|session| sql::place(session, &group, read, on));
+                let effect = if read { Reads } else { Changes };
+                let place = cluster.with_group(&group, effect, async |session, name| {
+                    sql::place(session, name, read, on).await
+                });
                 match place.and_then(|place| sql::run(&cluster, &place, read, query.as_deref())) {
                     Ok(true) => return Exit::Done,
                     Ok(false) => return Exit::Failed,
@@ -298,8 +356,8 @@ impl PluginCommand {
                 }
             }
             Self::Report { group, file, cluster } => {
-                let report = cluster.with(|session| {
-                    report::report(session, &group, "", |it, path| it.page(&cluster, path))
+                let report = cluster.with_group(&group, Reads, async |session, name| {
+                    report::report(session, name, "", |it, path| it.page(&cluster, path)).await
                 });
                 paragraph(report.and_then(|report| report.write(file)))
             }
@@ -315,10 +373,10 @@ fn force(
     cluster: &Cluster,
 ) -> Result<String, String> {
     let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-    paragraph(match to {
-        Some(to) => cluster.with(|session| force::force(session, group, to, accept)),
-        None => cluster.with(|session| twin::lead(session, group, accept)),
-    })
+    paragraph(cluster.with_group(group, Changes, async |session, name| match to {
+        Some(to) => force::force(session, name, to, accept).await,
+        None => twin::lead(session, name, accept).await,
+    }))
 }
 
 /// Wraps an answer that is one paragraph.

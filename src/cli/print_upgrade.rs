@@ -1,13 +1,15 @@
 //! `kubectl quorate print-upgrade`: the manifests of a group's next version.
 
-use super::{KubeSession, screen::kubectl};
+use super::{KubeSession, migrations, screen::kubectl};
 use crate::{
     api::{
         self, AvailabilityGroup,
+        fields::{self, Purpose},
         v1alpha1::{
             AvailabilityGroupSpec,
             availability_group::{Database, StageOf},
             backup::RestoreFrom,
+            pods::DeletionPolicy,
         },
     },
     model::{Group, GroupName, claim, name::MAX_SERVER_NAME_LENGTH, quantity},
@@ -15,14 +17,26 @@ use crate::{
 };
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::Write as _,
+    path::{Path, PathBuf},
+};
 
 /// The only label of production that its stage gets. Others may say which tool owns the object.
 const PROTECTION: &str = "quorate.dev/deletion-protection";
+/// The annotations that keep Argo CD, Flux and Helm from deleting an object. The stage gets them.
+const AGAINST_PRUNING: [&str; 3] = [
+    "argocd.argoproj.io/sync-options",
+    "kustomize.toolkit.fluxcd.io/prune",
+    "helm.sh/resource-policy",
+];
 const GIB: f64 = 1_073_741_824.0;
 
 #[derive(Debug, Default, clap::Args)]
 pub struct UpgradeArguments {
-    /// Production's AvailabilityGroup
+    /// Production's AvailabilityGroup, or the name of its database
     pub group: String,
     /// Number of the new version; defaults to the next one, as in orders-v2 for orders
     #[arg(long, value_name = "NUMBER")]
@@ -30,6 +44,18 @@ pub struct UpgradeArguments {
     /// ConfigMap with the migration files; defaults to the upgrade's name with -sql
     #[arg(long, value_name = "NAME")]
     pub script: Option<String>,
+    /// Folder with the migration files, which are checked and printed as that ConfigMap
+    #[arg(long, value_name = "FOLDER")]
+    pub migrations: Option<PathBuf>,
+    /// Key of a file to run; repeatable. With it, only these files run, in this order
+    #[arg(long, value_name = "NAME")]
+    pub file: Vec<String>,
+    /// Value of a variable in the files; repeatable
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    pub variable: Vec<(String, String)>,
+    /// Write two files there instead: the group, which stays, and the upgrade, which passes
+    #[arg(long, value_name = "FOLDER")]
+    pub output_dir: Option<PathBuf>,
     /// Name by which clients reach the online version; defaults to the one that they use now
     #[arg(long, value_name = "NAME")]
     pub database: Option<String>,
@@ -47,12 +73,20 @@ pub struct UpgradeArguments {
     pub new_endpoint: Option<String>,
 }
 
+pub(super) fn assignment(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').ok_or("expected name=value")?;
+    Ok((name.into(), value.into()))
+}
+
 /// The stage and the `RollingUpgrade`, under comments that say what they cost and what is left to
 /// do. Both clusters of a pair of twins derive the same names.
 pub async fn print_upgrade(
     session: KubeSession,
     wanted: UpgradeArguments,
 ) -> Result<String, String> {
+    let variables: BTreeMap<_, _> = wanted.variable.iter().cloned().collect();
+    let read = |folder: &PathBuf| migrations::read(folder, &wanted.file, &variables);
+    let files = wanted.migrations.as_ref().map(read).transpose()?;
     let production: AvailabilityGroup = session.find(&wanted.group).await?;
     let (_, version) = versioned(&wanted.group);
     let version = wanted.to.unwrap_or(version.saturating_add(1));
@@ -76,6 +110,9 @@ pub async fn print_upgrade(
     stage.metadata.namespace = production.namespace();
     stage.metadata.labels =
         production.labels().get(PROTECTION).map(|it| [(PROTECTION.into(), it.clone())].into());
+    let mut annotations = production.annotations().clone();
+    annotations.retain(|key, _| AGAINST_PRUNING.contains(&key.as_str()));
+    stage.metadata.annotations = Some(annotations).filter(|it| !it.is_empty());
     let group =
         api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
     let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
@@ -86,7 +123,7 @@ pub async fn print_upgrade(
             "service": wanted.service, "database": database,
             "oldPods": wanted.old_endpoint.as_ref().map(|_| "Restart"),
         },
-        "script": { "configMap": { "name": script } },
+        "script": { "configMap": { "name": script, "files": wanted.file, "variables": variables } },
         "rehearsal": (group.replicas.values().filter(|mode| mode.holds_data()).count() > 1).then_some("First"),
         "approvals": { "start": "Manual" },
     });
@@ -98,8 +135,11 @@ pub async fn print_upgrade(
     let mut notes = vec![
         format!("Until you remove {}, the stage also takes {}.", wanted.group, cost(&group)),
         "SQL Server's licence may count those processors, too.".into(),
-        format!("Put the migration files into ConfigMap {script}."),
     ];
+    notes.push(match &files {
+        Some((_, order)) => format!("The migrations run in this order: {}.", order.join(", ")),
+        None => format!("Put the migration files into ConfigMap {script}."),
+    });
     if let Some(old) = wanted.old_endpoint.as_ref().filter(|_| database.is_some()) {
         notes.push(format!(
             "If {old} connects by spec.traffic.database, it can write into the new schema after \
@@ -113,7 +153,45 @@ pub async fn print_upgrade(
             .map_err(|why| format!("the API server would refuse it: {why}"))?;
         api::to_yaml(&object).map_err(|error| error.to_string())
     };
-    Ok(format!("{notes}{}---\n{}", yaml(json!(stage))?, yaml(json!(upgrade))?))
+    let lasting = format!("{notes}{}", yaml(json!(stage))?);
+    let mut passing = yaml(json!(upgrade))?;
+    if let Some((mut config_map, _)) = files {
+        config_map.metadata.name = Some(script);
+        config_map.metadata.namespace = production.namespace();
+        let config_map = api::to_yaml(&json!(config_map)).map_err(|error| error.to_string())?;
+        passing = format!("{config_map}---\n{passing}");
+    }
+    match &wanted.output_dir {
+        Some(folder) => write_files(folder, &group.name, &lasting, &passing),
+        None => Ok(format!("{lasting}---\n{passing}")),
+    }
+}
+
+/// Writes the manifests of the stage and of the upgrade. No file is overwritten.
+fn write_files(
+    folder: &Path,
+    stage: &GroupName,
+    of_stage: &str,
+    of_upgrade: &str,
+) -> Result<String, String> {
+    let stage_file = folder.join(format!("{stage}.yaml"));
+    let upgrade_file = folder.join(format!("{stage}-upgrade.yaml"));
+    let files = [(&stage_file, of_stage), (&upgrade_file, of_upgrade)];
+    if let Some((path, _)) = files.iter().find(|(path, _)| path.exists()) {
+        return Err(format!("nothing was written: {} exists; move it away", path.display()));
+    }
+    for (path, text) in files {
+        let written = fs::create_dir_all(folder)
+            .and_then(|()| File::create_new(path)?.write_all(text.as_bytes()));
+        written.map_err(|error| format!("{}: {error}", path.display()))?;
+    }
+    Ok(format!(
+        "{} is the new version's group, which stays. Read its comments.\n{} is the upgrade, which \
+         you remove afterwards.\nIn Git, give each a commit of its own, so that reverting the \
+         upgrade keeps the group.\n",
+        stage_file.display(),
+        upgrade_file.display()
+    ))
 }
 
 /// `orders` and 2 for `orders-v2`. A name without a number is version 1.
@@ -131,11 +209,12 @@ fn stage_spec(
 ) -> Result<AvailabilityGroupSpec, String> {
     let name = production.name_any();
     let status = production.status.clone().unwrap_or_default();
-    let mut spec = production.spec.clone();
+    let copy = fields::copy(production, Purpose::Stage, &next(&name));
+    let mut spec: AvailabilityGroupSpec =
+        serde_json::from_value(copy).map_err(|error| error.to_string())?;
     spec.stage_of = Some(StageOf { group: name.clone(), database });
-    spec.import_from = None;
-    spec.paused = None;
-    spec.hibernate = None;
+    // After the switch, reverting its commit would otherwise delete the only copy of new writes.
+    spec.storage.deletion_policy = spec.storage.deletion_policy.map(|_| DeletionPolicy::Retain);
     spec.restore_from = spec.backup.as_ref().map(|_| RestoreFrom {
         store: None,
         group: None,
@@ -187,6 +266,21 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
     if production.spec.backup.is_none() {
         notes.push(format!(
             "{old} has no spec.backup, so {new} cannot be restored after a disaster."
+        ));
+    }
+    if production.spec.storage.deletion_policy == Some(DeletionPolicy::Delete) {
+        notes.push(format!(
+            "{new} has deletionPolicy Retain, so that a revert keeps its data. Set Delete once {old} is gone."
+        ));
+    }
+    let has_labels = |spec: &Value| {
+        let mut labels = ["/pod/labels", "/metadata/labels"].into_iter();
+        labels.any(|pointer| spec.pointer(pointer).is_some())
+    };
+    let spec = json!(production.spec);
+    if has_labels(&spec) || spec.as_object().into_iter().flatten().any(|(_, it)| has_labels(it)) {
+        notes.push(format!(
+            "The pods of {new} have the labels of those of {old}. Change any by which a Service of yours selects."
         ));
     }
     if stage.pods.has_agent() && stage.replicas.keys().any(|it| it.is_too_long()) {

@@ -12,6 +12,7 @@ use crate::{
     api::{
         AvailabilityGroup, Backup, Kind,
         condition::holds,
+        fields::{self, Purpose},
         to_yaml,
         v1alpha1::{
             AvailabilityGroupSpec,
@@ -251,51 +252,13 @@ fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
 /// A group like this one that begins from its backups. It has neither the addresses and
 /// certificates of the old one, nor its twin.
 fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<String, String> {
-    let old = group.spec;
-    // Every field is named, so that a new one is not copied unseen.
-    let mut spec = AvailabilityGroupSpec {
-        accept_eula: old.accept_eula,
-        image: old.image,
-        edition: old.edition,
-        collation: old.collation,
-        synchronous: old.synchronous,
-        asynchronous: old.asynchronous,
-        configuration_only: old.configuration_only,
-        required_synchronized_secondaries_to_commit: old
-            .required_synchronized_secondaries_to_commit,
-        databases: old.databases,
-        logins: old.logins,
-        secondary_connections: old.secondary_connections,
-        failover: old.failover,
-        update: old.update,
-        backup: old.backup,
-        admin_secret: old.admin_secret,
-        disable_sa: old.disable_sa,
-        storage: old.storage,
-        resources: old.resources,
-        pod: old.pod,
-        metadata: old.metadata,
-        configuration: old.configuration,
-        restore_from: Some(from),
-        services: old.services.map(|old| Services {
-            read_write: None,
-            read_only: None,
-            twin: None,
-            allow_from: old.allow_from,
-            full_host_names: old.full_host_names,
-        }),
-        import_from: None,
-        stage_of: None,
-        twin: None,
-        tls: None,
-        certificate_rotation: None,
-        upgrades_from: Vec::new(),
-        paused: None,
-        hibernate: None,
-        server_objects: old.server_objects,
-        encryption: old.encryption,
-        read_only_routing: old.read_only_routing.filter(|it| it.address.is_none()),
-    };
+    let copy = fields::copy(&group, Purpose::Restore, name);
+    let mut spec: AvailabilityGroupSpec =
+        serde_json::from_value(copy).map_err(|error| error.to_string())?;
+    spec.restore_from = Some(from);
+    spec.services =
+        spec.services.map(|old| Services { read_write: None, read_only: None, twin: None, ..old });
+    spec.read_only_routing.take_if(|routing| routing.address.is_some());
     // A database that is not listed, or that Quorate ignores, would not be restored.
     let known = group.status.unwrap_or_default().databases;
     let unlisted = known.into_iter().filter(|it| it.state.as_deref() == Some("Unlisted"));

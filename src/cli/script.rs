@@ -4,6 +4,7 @@
 use super::{
     Exit,
     job::{self, last_words, say},
+    print_upgrade::assignment,
 };
 use crate::sql::{
     Secret, Tcp,
@@ -73,11 +74,6 @@ pub struct ScriptArguments {
     /// /dev/termination-log if it exists
     #[arg(long, value_name = "FILE")]
     termination_log: Option<PathBuf>,
-}
-
-fn assignment(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("expected name=value")?;
-    Ok((name.into(), value.into()))
 }
 
 /// Checks that a text can be one word of a journal entry, whose words are separated by blanks.

@@ -3,7 +3,7 @@
 use crate::api::Kind;
 use kube::{Api, Client, ResourceExt as _, api::PostParams};
 use serde::Serialize;
-use std::{convert::Infallible, error::Error};
+use std::error::Error;
 
 /// A client, and the namespace in which a command works.
 #[derive(Clone)]
@@ -46,16 +46,12 @@ impl KubeSession {
 }
 
 /// Takes `ag/orders`, and what `kubectl get -o name` prints.
-pub(super) fn without_kind(argument: &str) -> Result<String, Infallible> {
+pub(super) fn without_kind(argument: &str) -> &str {
     let is_kind = |kind: &str| {
         ["ag", "availabilitygroup", "rup", "rollingupgrade"]
             .contains(&kind.trim_end_matches(".quorate.dev").trim_end_matches('s'))
     };
-    Ok(argument
-        .split_once('/')
-        .filter(|(kind, _)| is_kind(kind))
-        .map_or(argument, |(_, name)| name)
-        .into())
+    argument.split_once('/').filter(|(kind, _)| is_kind(kind)).map_or(argument, |(_, name)| name)
 }
 
 /// An error with its causes.

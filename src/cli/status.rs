@@ -2,9 +2,11 @@
 
 use super::{
     KubeSession,
+    names::{self, Effect, FoundGroup},
     operator::{Leader, SYSTEM, leader},
     screen::{ago, printable, wrapped},
     session::in_words,
+    upgrade_screen,
 };
 use crate::{
     api::{
@@ -13,7 +15,7 @@ use crate::{
         v1alpha1::AvailabilityGroupStatus,
     },
     decide::Reason,
-    model::{condition::ConditionType, status::ReplicaStatus},
+    model::{GroupRole, condition::ConditionType, stage_fence::StageState, status::ReplicaStatus},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::{Api, ResourceExt as _, api::ListParams};
@@ -27,8 +29,11 @@ use std::{
 pub async fn status(session: KubeSession, group: Option<String>) -> Result<String, String> {
     let now = Timestamp::now();
     let head = silence(&session, now).await;
-    if let Some(name) = group {
-        return Ok(head + &screen(&session.find(&name).await?, now));
+    if let Some(argument) = group {
+        let (note, group) = find_noted(&session, &argument).await?;
+        let describe = |upgrade: &_| upgrade_screen::screen(upgrade, now);
+        let upgrades = upgrade_screen::of_group(&session, &group, describe).await;
+        return Ok(format!("{head}{note}{}{upgrades}", screen(&group, now)));
     }
     let all = session.api().list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
     let one = |group: &AvailabilityGroup| {
@@ -40,6 +45,16 @@ pub async fn status(session: KubeSession, group: Option<String>) -> Result<Strin
     } else {
         head + &all
     })
+}
+
+/// The group that a person means, and the line that says so if that is not evident.
+pub(super) async fn find_noted(
+    session: &KubeSession,
+    argument: &str,
+) -> Result<(String, AvailabilityGroup), String> {
+    let FoundGroup { name, note } = names::group(session, argument, Effect::Reads).await?;
+    let note = note.map(|note| wrapped("", &note)).unwrap_or_default();
+    Ok((note, session.find(&name).await?))
 }
 
 /// Lists the groups of all namespaces.
@@ -144,6 +159,9 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
     match condition(status, ConditionType::Available)
         .map(|available| (holds(available), &available.message))
     {
+        Some((Some(true), _)) if is_closed_stage(status) => {
+            line("Clients", "CANNOT WRITE: this is a stage");
+        }
         Some((Some(true), _)) => line("Clients", "can write"),
         Some((Some(false), why)) => line("Clients", &format!("CANNOT WRITE: {why}")),
         _ => line("Clients", "write availability unknown"),
@@ -219,6 +237,15 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
         line("Warning", &format!("{}: {}", warning.reason, warning.message));
     }
     out
+}
+
+/// A stage has a primary, but takes writes only once its upgrade has opened it.
+fn is_closed_stage(status: &AvailabilityGroupStatus) -> bool {
+    let claim = status.upgrade.as_ref();
+    let fence = claim.and_then(|claim| claim.stage_fence.as_ref());
+    status.role == Some(GroupRole::Stage)
+        && !claim.is_some_and(|claim| claim.switched)
+        && !fence.is_some_and(|fence| fence.state == StageState::Open)
 }
 
 pub(super) fn condition(

@@ -3,7 +3,8 @@
 use super::{
     KubeSession,
     screen::{ago, wrapped},
-    status::{OBJECTS, condition, is_current, silence, summary, trouble},
+    status::{OBJECTS, condition, find_noted, is_current, silence, summary, trouble},
+    upgrade_screen,
 };
 use crate::{
     api::{AvailabilityGroup, condition::is_true, v1alpha1::AvailabilityGroupStatus},
@@ -17,9 +18,11 @@ use kube::ResourceExt as _;
 pub async fn why(session: KubeSession, name: &str) -> Result<(String, bool), String> {
     let now = Timestamp::now();
     let head = silence(&session, now).await;
-    let (text, is_well) = paragraph(&session.find(name).await?, now);
+    let (note, group) = find_noted(&session, name).await?;
+    let (text, is_well) = paragraph(&group, now);
+    let upgrades = upgrade_screen::of_group(&session, &group, upgrade_screen::paragraph).await;
     let runs = head.is_empty();
-    Ok((head + &text, is_well && runs))
+    Ok((format!("{head}{note}{text}{upgrades}"), is_well && runs))
 }
 
 /// What the status says. All is well if the group is ready and another replica would take over from

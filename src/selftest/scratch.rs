@@ -2,7 +2,10 @@
 
 use super::{release::release, step::TestStep};
 use crate::{
-    api::AvailabilityGroup,
+    api::{
+        AvailabilityGroup,
+        fields::{self, Purpose, rename_in_spreading},
+    },
     model::{backup::Store, group::is_standard, quantity, version},
     resources::merged,
 };
@@ -174,10 +177,8 @@ impl Scratch {
             if let Some(storage) = spec.pointer_mut(&format!("{pointer}/storage")) {
                 *storage = merged(storage.take(), json!({ "deletionPolicy": "Delete" }));
             }
-            if let Some(pod) = spec.pointer_mut(&format!("{pointer}/pod")) {
-                rename_in_spreading(pod, OWN_NAME, name);
-            }
         }
+        rename_in_spreading(&mut spec, OWN_NAME, name);
         let fixed = json!({
             "acceptEula": true,
             "edition": self.edition.to_string(),
@@ -199,40 +200,22 @@ pub fn store_spec(store: &Store) -> Value {
 /// Stands for the name of the original in rules that keep its pods apart.
 const OWN_NAME: &str = "$(GROUP)";
 
-fn rename_in_spreading(pod: &mut Value, old: &str, new: &str) {
-    for rules in ["/affinity/podAntiAffinity", "/topologySpreadConstraints"] {
-        if let Some(rules) = pod.pointer_mut(rules) {
-            replace_texts(rules, old, new);
-        }
-    }
-}
-
-fn replace_texts(value: &mut Value, old: &str, new: &str) {
-    match value {
-        Value::String(text) if text == old => *text = new.into(),
-        Value::Array(items) => items.iter_mut().for_each(|it| replace_texts(it, old, new)),
-        Value::Object(fields) => fields.values_mut().for_each(|it| replace_texts(it, old, new)),
-        _ => {}
-    }
-}
-
 /// Image, storage, placement and settings of a group. Only what is named here is copied, so a new
 /// field of the spec brings no data and no address along.
 pub fn copy_of(group: &AvailabilityGroup) -> Value {
-    let name = group.metadata.name.as_deref().unwrap_or_default();
-    let spec = json!(group.spec);
+    let spec = fields::copy(group, Purpose::SelfTest, OWN_NAME);
     let mut copy = merged(
-        merged(pick(&spec, &["image", "collation", "failover"]), replicas_of(&spec, name)),
+        merged(pick(&spec, &["image", "collation", "failover"]), replicas_of(&spec)),
         json!({
             "configuration": spec.get("configuration").map(settings),
             "serverObjects": spec.get("serverObjects").map(|it| pick(it, &["settings"])),
         }),
     );
     let synchronous = spec.get("synchronous").unwrap_or_default();
-    copy = merged(copy, json!({ "synchronous": replicas_of(synchronous, name) }));
+    copy = merged(copy, json!({ "synchronous": replicas_of(synchronous) }));
     // With one synchronous replica, there would be nobody to fail over to.
     if group.spec.synchronous.replicas > 1 {
-        let of_mode = |mode: &Value| merged(pick(mode, &["replicas"]), replicas_of(mode, name));
+        let of_mode = |mode: &Value| merged(pick(mode, &["replicas"]), replicas_of(mode));
         let voters = json!({
             "synchronous": of_mode(synchronous),
             "configurationOnly": spec.get("configurationOnly").map(of_mode),
@@ -270,7 +253,7 @@ fn pick(object: &Value, fields: &[&str]) -> Value {
 }
 
 /// The fields that the spec has for all replicas, and again for each mode.
-fn replicas_of(spec: &Value, name: &str) -> Value {
+fn replicas_of(spec: &Value) -> Value {
     let pod = spec.get("pod").map(|pod| {
         let mut pod = pick(pod, &POD_FIELDS);
         if let Some(annotations) = pod.get_mut("annotations").and_then(Value::as_object_mut) {
@@ -279,7 +262,6 @@ fn replicas_of(spec: &Value, name: &str) -> Value {
         if let Some(variables) = pod.get_mut("env").and_then(Value::as_array_mut) {
             variables.retain(|variable| variable.get("valueFrom").is_none());
         }
-        rename_in_spreading(&mut pod, name, OWN_NAME);
         pod
     });
     let storage = spec.get("storage").map(|storage| {

@@ -6,7 +6,7 @@ use crate::{
 };
 use quorate::cli::{
     KubeSession,
-    change::{abort, approve, pause, restart, step},
+    change::{pause, restart},
     connect::connect,
     explain::explain,
     failover::failover,
@@ -14,6 +14,7 @@ use quorate::cli::{
     report::report,
     sql::pod,
     status::{screen, status},
+    upgrade::{abort, approve, step},
     why::paragraph,
 };
 use serde_json::json;

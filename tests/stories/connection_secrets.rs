@@ -133,3 +133,38 @@ async fn the_secret_leads_to_the_old_group_again_after_a_rollback() {
     stage.becomes_ready_within(seconds(300)).await;
     assert_eq!(stage.events("StepFails"), [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stage_never_creates_the_secret_of_production() {
+    budget(90_000);
+    let stage = Stage::ready(with_secret(10_980)).await;
+    printed::prepare(&stage, SCRIPT).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    stage.pass(seconds(5)).await;
+    stage.plane.api.remove("person", "secrets", "shop", "app", None);
+    stage.pass(seconds(90)).await;
+    assert_eq!(key(&stage, "host"), "");
+    stage.change(|spec| spec["paused"] = false.into());
+    has_password(&stage, |_| true).await;
+    assert_eq!(key(&stage, "host"), "orders-rw.shop.svc");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_database_stays_when_another_is_listed_first_and_the_password_when_the_name_changes() {
+    let stage = Stage::ready(with_secret(10_981)).await;
+    let password = key(&stage, "password");
+    let reader = |name| json!({ "name": name, "roles": ["db_datareader"] });
+    stage.change(|spec| {
+        spec["databases"] = json!([{ "name": "audit" }, { "name": "orders" }]);
+        spec["logins"][0]["databases"] = json!([reader("audit"), reader("orders")]);
+    });
+    stage.pass(seconds(60)).await;
+    assert_eq!(key(&stage, "database"), "orders");
+
+    stage.change(|spec| spec["logins"][0]["connectionSecret"] = "renamed".into());
+    stage.until("the former one is gone", seconds(90), |it| key(it, "host").is_empty()).await;
+    assert_eq!(stage.host.secret("shop", "renamed", "password"), Ok(password.clone().into()));
+    assert_eq!(stage.host.secret("shop", "renamed", "database"), Ok("orders".into()));
+    let running = stage.connection_as("app", "orders-rw.shop.svc", "shop", &password);
+    running.run("SELECT 1").await.unwrap();
+}

@@ -2,6 +2,8 @@
 //! each step (docs/design/upgrades.md).
 
 mod both_versions;
+mod commands;
+mod differences;
 mod discard;
 mod faults;
 pub mod geo;
@@ -13,6 +15,7 @@ pub mod printed;
 mod refused;
 mod rehearsal;
 mod restored;
+mod retirement;
 mod traffic;
 
 use crate::{

@@ -13,13 +13,17 @@ use jiff::Timestamp;
 use serde_json::json;
 use std::{path::PathBuf, time::Duration};
 
+fn group_name(argument: &str) -> Result<String, std::convert::Infallible> {
+    Ok(without_kind(argument).into())
+}
+
 #[derive(Debug, clap::Args)]
 pub struct SelftestArguments {
     /// Accept the licence terms of SQL Server; the group of --like has done so
     #[arg(long, required_unless_present_any = ["like", "clean"])]
     pub accept_eula: bool,
     /// Copy this group's image, storage, placement and settings, and use its object store
-    #[arg(long, value_name = "GROUP", value_parser = without_kind)]
+    #[arg(long, value_name = "GROUP", value_parser = group_name)]
     pub like: Option<String>,
     /// SQL Server image to test; defaults to that of --like, or to a recent one of 2022
     #[arg(long)]

@@ -19,13 +19,13 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 const PASSWORD: &str = "Old-word-1";
-const OWN_NAME: &str = "orders-rw.shop.svc";
+pub const OWN_NAME: &str = "orders-rw.shop.svc";
 
 pub fn of(group: &str) -> UpgradeArguments {
     UpgradeArguments { group: group.into(), ..UpgradeArguments::default() }
 }
 
-fn with_login(setup: Setup) -> Stage {
+pub fn with_login(setup: Setup) -> Stage {
     let stage = Stage::empty(setup.spec(|spec| {
         spec["logins"] = json!([{
             "name": "shop", "passwordSecret": { "name": "shop-db", "key": "password" },
@@ -40,7 +40,7 @@ fn with_login(setup: Setup) -> Stage {
     stage
 }
 
-async fn start(stage: &Stage) {
+pub async fn start(stage: &Stage) {
     stage.start("operator");
     stage.apply();
     stage.becomes_ready().await;
@@ -52,17 +52,17 @@ fn client(stage: &Stage, from: &str, host: &str) -> Connection {
     stage.connection_as(from, OWN_NAME, "shop", PASSWORD).by_name(host).kept()
 }
 
-fn writer(stage: &Stage, number: i64, host: &str) -> Writer {
+pub fn writer(stage: &Stage, number: i64, host: &str) -> Writer {
     let connection = client(stage, &format!("client-{number}"), host);
     stage.client_with(number, Duration::from_millis(500), connection)
 }
 
-async fn writes(stage: &Stage, within: u64) {
+pub async fn writes(stage: &Stage, within: u64) {
     let before = stage.ledger.acknowledged();
     stage.until("rows", seconds(within), |stage| stage.ledger.acknowledged() > before + 1).await;
 }
 
-fn status(stage: &Stage, upgrade: &Value) -> Value {
+pub fn status(stage: &Stage, upgrade: &Value) -> Value {
     let name = upgrade["metadata"]["name"].as_str().unwrap();
     stage.plane.api.find("rollingupgrades", "shop", name).unwrap_or_default()["status"].clone()
 }
@@ -93,6 +93,26 @@ pub async fn begin(stage: &Stage, wanted: UpgradeArguments, script: &str) -> [Va
     spec.retain(|field, _| field != "rehearsal" && field != "approvals");
     apply(stage, &manifests, script);
     manifests
+}
+
+/// Applies the printed manifests without their rehearsal, and waits until they ask for `Start`.
+pub async fn prepare(stage: &Stage, script: &str) -> [Value; 2] {
+    let (_, mut manifests) = stage.printed(of("orders")).await;
+    manifests[1]["spec"].as_object_mut().unwrap().remove("rehearsal");
+    apply(stage, &manifests, script);
+    says(stage, &manifests[1], "add Start").await;
+    manifests
+}
+
+/// Waits until a condition of the upgrade has these words.
+pub async fn says(stage: &Stage, upgrade: &Value, words: &str) {
+    for _ in 0..240 {
+        if status(stage, upgrade)["conditions"].to_string().contains(words) {
+            return;
+        }
+        stage.pass(seconds(1)).await;
+    }
+    stage.fail(&format!("not {words:?}: {:#}", status(stage, upgrade)["conditions"]));
 }
 
 /// Deletes what has left Git.
@@ -341,6 +361,7 @@ async fn preflight_refuses_a_stage_that_clients_could_not_move_to() {
     change(&|spec| {
         spec["stageOf"]["group"] = "orders".into();
         spec["databases"] = stage.spec()["databases"].clone();
+        spec["logins"] = stage.spec()["logins"].clone();
     });
     for secret in ["orders-v2-ca-key", "orders-v2-tls"] {
         stage.plane.api.remove("user", "secrets", "shop", secret, None);

@@ -1,0 +1,139 @@
+//! Finds the group or the upgrade that a person means by the name of a database.
+//!
+//! Each upgrade puts the database into a group of another name, while clients keep
+//! `spec.traffic.database`. Commands take that name, too. `ag/NAME` always means that very object.
+
+use super::{
+    KubeSession,
+    session::{in_words, without_kind},
+};
+use crate::{
+    api::{AvailabilityGroup, Kind, RollingUpgrade},
+    decide::{diagnose::list, observation::upgrade::UpgradeStep},
+    model::GroupRole,
+};
+use kube::{ResourceExt as _, api::ListParams};
+
+/// What a command may do to a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Reads,
+    Changes,
+}
+
+/// The group that a command acts on.
+#[derive(Debug, PartialEq, Eq)]
+pub struct FoundGroup {
+    pub name: String,
+    /// What a person has to be told first: it has another name, or users are not on it.
+    pub note: Option<String>,
+}
+
+pub(super) fn role(group: &AvailabilityGroup) -> Option<GroupRole> {
+    group.status.as_ref()?.role
+}
+
+/// Whether an upgrade has switched users to this group, and they are still there.
+pub(super) fn is_online(group: &AvailabilityGroup) -> bool {
+    let mut databases = group.status.iter().flat_map(|status| &status.databases);
+    matches!(role(group), Some(GroupRole::Production | GroupRole::Follower))
+        && databases.any(|database| database.known)
+}
+
+pub(super) async fn all<K: Kind>(session: &KubeSession) -> Result<Vec<K>, String> {
+    let all = session.api::<K>().list(&ListParams::default()).await;
+    all.map(|all| all.items).map_err(|error| in_words(&error))
+}
+
+/// A name that fits no group is returned as it is, so that the command says what to do about that.
+pub async fn group(
+    session: &KubeSession,
+    argument: &str,
+    effect: Effect,
+) -> Result<FoundGroup, String> {
+    let name = without_kind(argument);
+    let named = session.get::<AvailabilityGroup>(name).await?;
+    let note = match named.as_ref().and_then(role) {
+        Some(GroupRole::Retired) => Some(format!("{name} is retired: users do not write there")),
+        Some(GroupRole::Stage) => Some(format!("{name} is a stage: users are not on it yet")),
+        _ => None,
+    };
+    let is_retired = named.as_ref().and_then(role) == Some(GroupRole::Retired);
+    let as_named = FoundGroup { name: name.into(), note };
+    if name != argument || named.is_some() && !is_retired {
+        return Ok(as_named);
+    }
+    // Who may not list groups can only mean the one of that name.
+    let groups = all::<AvailabilityGroup>(session).await.unwrap_or_default();
+    let has_name = |group: &&AvailabilityGroup| {
+        group.spec.stage_of.as_ref().is_some_and(|it| it.database.as_deref() == Some(name))
+    };
+    let online = groups.iter().filter(has_name).filter(|group| is_online(group));
+    let online: Vec<_> = online.map(|group| group.name_any()).collect();
+    match online.as_slice() {
+        [] => Ok(as_named),
+        [one] if is_retired && effect == Effect::Changes => Err(format!(
+            "nothing was done: {name} is both a retired group and the name by which clients reach \
+             {one}. For the online version, name {one}; for the retired one, ag/{name}"
+        )),
+        [one] => {
+            let retired = if is_retired {
+                format!("; for the retired one, name ag/{name}")
+            } else {
+                String::new()
+            };
+            Ok(FoundGroup {
+                name: one.clone(),
+                note: Some(format!("{name} is group {one} now{retired}")),
+            })
+        }
+        several => {
+            Err(format!("{} all claim the name {name}; name one of them", several.join(", ")))
+        }
+    }
+}
+
+pub(super) fn step(upgrade: &RollingUpgrade) -> UpgradeStep {
+    let step = upgrade.status.as_ref().and_then(|status| status.step.as_deref());
+    step.and_then(|step| step.parse().ok()).unwrap_or_default()
+}
+
+/// The upgrades that have this name for their database or for one of their groups. One that has
+/// succeeded counts only if it is the newest, and no other is open.
+pub(super) fn concerning(mut upgrades: Vec<RollingUpgrade>, name: &str) -> Vec<RollingUpgrade> {
+    upgrades.retain(|RollingUpgrade { spec, .. }| {
+        spec.traffic.database.as_deref() == Some(name)
+            || spec.production.availability_group == name
+            || spec.stage.availability_group == name
+    });
+    let (succeeded, open): (Vec<_>, Vec<_>) =
+        upgrades.into_iter().partition(|it| step(it) == UpgradeStep::Succeeded);
+    if open.is_empty() {
+        return Vec::from_iter(succeeded.into_iter().max_by_key(|it| it.creation_timestamp()));
+    }
+    open
+}
+
+/// The upgrade of this name, or else the one of this database or group.
+pub(super) async fn upgrade(
+    session: &KubeSession,
+    argument: &str,
+) -> Result<RollingUpgrade, String> {
+    let name = without_kind(argument);
+    if name != argument {
+        return session.find(name).await;
+    }
+    if let Some(named) = session.get(name).await? {
+        return Ok(named);
+    }
+    let namespace = &session.namespace;
+    match <[RollingUpgrade; 1]>::try_from(concerning(all(session).await?, name)) {
+        Ok([one]) => Ok(one),
+        Err(others) => Err(match list(others.iter().map(|it| it.name_any())) {
+            Some(names) => format!("{name} has several upgrades; name one of {names}"),
+            None => {
+                format!("namespace {namespace} has no RollingUpgrade {name}, and none of {name}")
+            }
+        }),
+    }
+}

@@ -1,0 +1,180 @@
+//! `kubectl quorate retire`: lists what is left of the version that an upgrade has replaced, and
+//! deletes it on request.
+//!
+//! The old version is the group that the online one names in `spec.stageOf`. Its objects go in the
+//! order in which they are listed: the upgrade, the group, and then what a deleted group leaves.
+
+use super::{
+    KubeSession, change::applied_by, names, screen::wrapped, session::in_words, status::condition,
+};
+use crate::{
+    api::{
+        AvailabilityGroup, Kind, RollingUpgrade,
+        condition::{find, is_true},
+    },
+    decide::diagnose::list,
+    model::{GroupRole, condition::ConditionType},
+    resources::GROUP,
+};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
+use kube::{
+    Api, ResourceExt as _,
+    api::{ApiResource, DeleteParams, DynamicObject, ListParams, ObjectMeta, Preconditions},
+};
+use serde_json::json;
+
+/// An object of the old version.
+struct Leftover {
+    resource: ApiResource,
+    metadata: ObjectMeta,
+    /// The pod or group that still names it. Such an object stays.
+    used_by: Option<String>,
+}
+
+impl Leftover {
+    fn of<K: Kind>(object: &K) -> Self {
+        Self {
+            resource: ApiResource::erase::<K>(&()),
+            metadata: object.meta().clone(),
+            used_by: None,
+        }
+    }
+
+    fn name(&self) -> &str {
+        self.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    fn title(&self) -> String {
+        format!("{} {}", self.resource.kind, self.name())
+    }
+}
+
+/// `name` is the group that is online.
+pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<String, String> {
+    let online: AvailabilityGroup = session.find(name).await?;
+    let old = online.spec.stage_of.as_ref().map(|it| it.group.as_str()).ok_or_else(|| {
+        format!("{name} has no spec.stageOf, so no version is known that it has replaced")
+    })?;
+    let groups = names::all::<AvailabilityGroup>(&session).await?;
+    let mut upgrades = names::all::<RollingUpgrade>(&session).await?;
+    upgrades.retain(|upgrade| upgrade.spec.production.availability_group == old);
+    let old_group = groups.iter().find(|group| group.name_any() == old);
+    if let Some(why) = obstacle(&online, old_group, &upgrades) {
+        return Err(format!("{old} is still needed: {why}"));
+    }
+
+    let mut leftovers: Vec<_> = upgrades.iter().map(Leftover::of).collect();
+    leftovers.extend(old_group.map(Leftover::of));
+    let mut labelled = of_group::<PersistentVolumeClaim>(&session, old).await?;
+    labelled.extend(of_group::<Secret>(&session, old).await?);
+    labelled.extend(of_group::<ConfigMap>(&session, old).await?);
+    let users = users(&session, &groups, old).await?;
+    for leftover in &mut labelled {
+        let quoted = json!(leftover.name()).to_string();
+        let user = users.iter().find(|(_, spec)| spec.contains(&quoted));
+        leftover.used_by = user.map(|(title, _)| title.clone());
+    }
+    leftovers.extend(labelled);
+    if leftovers.is_empty() {
+        return Ok(format!("nothing is left of {old} in the cluster\n"));
+    }
+    if deletes {
+        delete(&session, &leftovers).await?;
+    }
+    let mut out = format!("{} of {old}:\n", if deletes { "Deleted" } else { "Left" });
+    for leftover in &leftovers {
+        let stays = leftover.used_by.as_ref().map(|user| format!(" stays: {user} names it"));
+        out += &format!("  {}{}\n", leftover.title(), stays.unwrap_or_default());
+    }
+    if !deletes {
+        let namespace = &session.namespace;
+        let how = format!(
+            "Deleting them ends the way back to {old}, and keeps its backups. To do that: kubectl \
+             quorate retire {name} -n {namespace} --delete"
+        );
+        out += &wrapped("", &how);
+    }
+    Ok(out)
+}
+
+/// Why the old version may have the only copy, or may have users again.
+fn obstacle(
+    online: &AvailabilityGroup,
+    old: Option<&AvailabilityGroup>,
+    upgrades: &[RollingUpgrade],
+) -> Option<String> {
+    let name = online.name_any();
+    if !names::is_online(online) {
+        return Some(format!("users are not on {name}"));
+    }
+    if old.is_some_and(|old| names::role(old) != Some(GroupRole::Retired)) {
+        return Some("its role is not Retired".into());
+    }
+    let status = online.status.as_ref()?;
+    if !condition(status, ConditionType::Ready).is_some_and(is_true) {
+        return Some(format!("{name} is not ready"));
+    }
+    let is_recoverable = condition(status, ConditionType::Recoverable).is_some_and(is_true);
+    let leads = names::role(online) == Some(GroupRole::Production);
+    if online.spec.backup.is_some() && leads && !is_recoverable {
+        return Some(format!("{name} is not recoverable"));
+    }
+    upgrades.iter().find_map(|upgrade| {
+        let status = upgrade.status.as_ref();
+        match status.and_then(|it| find(&it.conditions, ConditionType::SafeToRetire)) {
+            Some(safe) if is_true(safe) => None,
+            Some(not_safe) => Some(not_safe.message.clone()),
+            None => Some(format!("RollingUpgrade {} has not begun", upgrade.name_any())),
+        }
+    })
+}
+
+/// The objects of one kind that Quorate has made for a group. No content is read.
+async fn of_group<K: Kind>(session: &KubeSession, group: &str) -> Result<Vec<Leftover>, String> {
+    let labels = format!("{GROUP}={group}");
+    let found = session.api::<K>().list_metadata(&ListParams::default().labels(&labels)).await;
+    let leftover =
+        |metadata| Leftover { resource: ApiResource::erase::<K>(&()), metadata, used_by: None };
+    let found = found.map_err(|error| in_words(&error))?.into_iter().map(|it| it.metadata);
+    Ok(found.filter(|it| it.deletion_timestamp.is_none()).map(leftover).collect())
+}
+
+/// The pods and groups that are not the old version's, each with its spec as JSON.
+async fn users(
+    session: &KubeSession,
+    groups: &[AvailabilityGroup],
+    old: &str,
+) -> Result<Vec<(String, String)>, String> {
+    let pods = names::all::<Pod>(session).await?;
+    let pods = pods.iter().filter(|pod| pod.labels().get(GROUP).is_none_or(|group| group != old));
+    let pods = pods.map(|pod| (format!("pod {}", pod.name_any()), json!(pod.spec).to_string()));
+    let groups = groups.iter().filter(|group| group.name_any() != old);
+    let groups = groups.map(|it| (format!("group {}", it.name_any()), json!(it.spec).to_string()));
+    Ok(pods.chain(groups).collect())
+}
+
+async fn delete(session: &KubeSession, leftovers: &[Leftover]) -> Result<(), String> {
+    let in_git = leftovers.iter().filter(|it| applied_by(&it.metadata).is_some());
+    if let Some(titles) = list(in_git.map(Leftover::title)) {
+        return Err(format!(
+            "nothing was deleted, because Argo CD or Flux would apply {titles} again. Remove that \
+             from Git, then run this command again for the rest"
+        ));
+    }
+    for leftover in leftovers.iter().filter(|it| it.used_by.is_none()) {
+        let api = Api::<DynamicObject>::namespaced_with(
+            session.client.clone(),
+            &session.namespace,
+            &leftover.resource,
+        );
+        let same = Preconditions { uid: leftover.metadata.uid.clone(), resource_version: None };
+        let params = DeleteParams { preconditions: Some(same), ..DeleteParams::default() };
+        match api.delete(leftover.name(), &params).await {
+            // It has gone with its owner.
+            Err(kube::Error::Api(status)) if status.code == 404 => {}
+            Err(error) => return Err(format!("{}: {}", leftover.title(), in_words(&error))),
+            Ok(_) => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! The part of `kubectl quorate status` about a staged upgrade: its steps, the time left, whose turn
+//! it is, and what to type.
+
+use super::{KubeSession, names, screen::wrapped, upgrade::was_discarded};
+use crate::{
+    api::{
+        AvailabilityGroup, RollingUpgrade,
+        condition::{find, is_true},
+        v1alpha1::rolling_upgrade::{ApprovalMode, DEFAULT_READ_ONLY_SECONDS},
+    },
+    decide::{diagnose::list, observation::upgrade::UpgradeStep, upgrade::Reason},
+    model::{condition::ConditionType, upgrade::Approval},
+};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
+use kube::ResourceExt as _;
+use strum::VariantArray as _;
+
+/// Describes the upgrades of a group.
+pub(super) async fn of_group(
+    session: &KubeSession,
+    group: &AvailabilityGroup,
+    describe: impl Fn(&RollingUpgrade) -> String,
+) -> String {
+    let claim = group.status.as_ref().and_then(|status| status.upgrade.as_ref());
+    match (names::all(session).await, claim) {
+        (Ok(all), _) => names::concerning(all, &group.name_any()).iter().map(describe).collect(),
+        (Err(why), Some(claim)) => {
+            wrapped("", &format!("RollingUpgrade {} cannot be read: {why}", claim.name))
+        }
+        (Err(_), None) => String::new(),
+    }
+}
+
+/// Everything about an upgrade that a person follows.
+pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
+    let spec = &upgrade.spec;
+    let status = upgrade.status.clone().unwrap_or_default();
+    let step = names::step(upgrade);
+    let mut out = String::from("\n");
+    let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
+    line(
+        "Upgrade",
+        &format!(
+            "{}, from {} to {}, attempt {}",
+            upgrade.name_any(),
+            spec.production.availability_group,
+            spec.stage.availability_group,
+            status.attempt.unwrap_or(1)
+        ),
+    );
+    let done = status.steps.iter().filter(|it| it.took.is_some()).map(|it| &it.name);
+    if let Some(done) = list(done) {
+        line("Done", &done);
+    }
+    line("Now", &format!("{step}: {}", message(upgrade)));
+    let is_ahead = |later: &&UpgradeStep| {
+        (step < **later && **later < UpgradeStep::Retiring)
+            && (**later != UpgradeStep::Rehearsing || spec.rehearsal.is_some())
+    };
+    if let Some(ahead) = list(UpgradeStep::VARIANTS.iter().filter(is_ahead)) {
+        line("Next", &ahead);
+    }
+    if let Some(time) = read_only_time(upgrade, now) {
+        line("Read-only", &time);
+    }
+    match your_turn(upgrade) {
+        Some(what) => line("Your turn", &what),
+        None => line("Quorate's turn", "nothing to do but wait"),
+    }
+    out
+}
+
+/// The same in one paragraph.
+pub(super) fn paragraph(upgrade: &RollingUpgrade) -> String {
+    let step = names::step(upgrade);
+    let turn = your_turn(upgrade).map(|what| format!(". Your turn: {what}")).unwrap_or_default();
+    let name = upgrade.name_any();
+    wrapped("", &format!("Upgrade {name}, {step}: {}{turn}", message(upgrade)))
+}
+
+fn condition(upgrade: &RollingUpgrade, kind: ConditionType) -> Option<&Condition> {
+    find(&upgrade.status.as_ref()?.conditions, kind)
+}
+
+pub(super) fn ready_reason(upgrade: &RollingUpgrade) -> Option<Reason> {
+    condition(upgrade, ConditionType::Ready)?.reason.parse().ok()
+}
+
+fn message(upgrade: &RollingUpgrade) -> &str {
+    condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |it| &it.message)
+}
+
+/// The name that stays the same through the upgrade, if it has one.
+pub(super) fn database_name(upgrade: &RollingUpgrade) -> &str {
+    let spec = &upgrade.spec;
+    spec.traffic.database.as_deref().unwrap_or(&spec.stage.availability_group)
+}
+
+fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
+    let status = upgrade.status.as_ref()?;
+    // The record has the limit with which the attempt began.
+    let recorded = status
+        .record
+        .as_ref()
+        .and_then(|record| record.get("inputs")?.pointer("/desired/readOnly/secs")?.as_i64());
+    let of_spec = upgrade.spec.read_only.as_ref().and_then(|it| it.maximum_seconds);
+    let allowed = recorded.unwrap_or(of_spec.unwrap_or(DEFAULT_READ_ONLY_SECONDS).into());
+    let Some(window) = &status.read_only else {
+        let expected = status.rehearsal.as_ref().and_then(|it| it.expected);
+        let expected = expected.map(|seconds| format!("; {seconds} s are expected"));
+        let time = format!("not yet; at most {allowed} s{}", expected.unwrap_or_default());
+        return (names::step(upgrade) <= UpgradeStep::ReadyForUpgrade).then_some(time);
+    };
+    if window.until.is_some() {
+        return Some(format!("over, after {} s", window.seconds));
+    }
+    let lasting = now.duration_since(window.since.as_ref()?.0).as_secs().max(0);
+    Some(format!(
+        "USERS CANNOT WRITE, for {lasting} s now; {} s are left until it rolls back",
+        (allowed - lasting).max(0)
+    ))
+}
+
+/// What a person has to do. `None`: the upgrade goes on by itself.
+fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
+    let name = database_name(upgrade);
+    let namespace = upgrade.namespace().unwrap_or_default();
+    let command = |verb: &str| format!("kubectl quorate {verb} {name} -n {namespace}");
+    let approve = |step: Approval| format!("kubectl quorate approve {name} {step} -n {namespace}");
+    let holds = |kind| condition(upgrade, kind).is_some_and(is_true);
+    let approvals = upgrade.spec.approvals.as_ref();
+    let mut given = upgrade.status.iter().flat_map(|status| &status.approvals);
+    let awaits_retire = approvals.is_some_and(|it| it.retire == Some(ApprovalMode::Manual))
+        && !given.any(|it| it.step == Approval::Retire.to_string());
+    let reason = ready_reason(upgrade)?;
+    Some(match (names::step(upgrade), reason) {
+        (UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval) => approve(Approval::Start),
+        (UpgradeStep::Switching, Reason::AwaitingApproval) => approve(Approval::Switch),
+        (UpgradeStep::RunningScript, Reason::ScriptFailed) => format!(
+            "{}; or finish the script by hand, then {}",
+            command("abort"),
+            approve(Approval::Script)
+        ),
+        (UpgradeStep::Soaking, Reason::Switched) if awaits_retire => approve(Approval::Retire),
+        (UpgradeStep::RolledBack, Reason::RolledBack) if was_discarded(upgrade) => {
+            "copy what you need from the stage, then delete it and this upgrade".into()
+        }
+        (UpgradeStep::RolledBack, Reason::RolledBack) | (_, Reason::RehearsalFailed) => {
+            format!("correct the script; or correct the data, then {}", command("retry"))
+        }
+        (UpgradeStep::RolledBack, Reason::Emptying) => return None,
+        _ if holds(ConditionType::Stalled) => reason.remedy()?.into(),
+        _ if holds(ConditionType::SafeToRetire) => command("retire"),
+        _ => return None,
+    })
+}
