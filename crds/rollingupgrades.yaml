@@ -45,7 +45,6 @@ spec:
       type: string
     - jsonPath: .status.conditions[?(@.type=='Ready')].reason
       name: Reason
-      priority: 1
       type: string
     - jsonPath: .status.attempt
       name: Attempt
@@ -67,6 +66,17 @@ spec:
                   If true, cancels the upgrade: production becomes writable again, and the stage is left
                   unchanged. Resetting it to false does not resume the attempt. Default: false.
                 type: boolean
+              allowedDifferences:
+                description: |-
+                  Fields of the stage's spec that are meant to differ from production's, such as `services`.
+                  Any other difference that clients would notice holds the upgrade. With `agentJobs`, jobs
+                  that the stage lacks do not hold it. Default: none.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 20
+                type: array
               approvals:
                 description: "Steps that wait for your approval. Default: none."
                 properties:
@@ -237,6 +247,12 @@ spec:
                 - Only
                 - First
                 type: string
+              retry:
+                description: |-
+                  Any value, such as `"2"`. Change it to start another attempt after a rollback, or to repeat
+                  a failed rehearsal, if neither script nor spec needs a correction.
+                maxLength: 40
+                x-kubernetes-preserve-unknown-fields: true
               script:
                 description: The migration script, which runs on the stage's databases.
                 properties:
