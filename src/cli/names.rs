@@ -33,13 +33,6 @@ pub(super) fn role(group: &AvailabilityGroup) -> Option<GroupRole> {
     group.status.as_ref()?.role
 }
 
-/// Whether an upgrade has switched users to this group, and they are still there.
-pub(super) fn is_online(group: &AvailabilityGroup) -> bool {
-    let mut databases = group.status.iter().flat_map(|status| &status.databases);
-    matches!(role(group), Some(GroupRole::Production | GroupRole::Follower))
-        && databases.any(|database| database.known)
-}
-
 pub(super) async fn all<K: Kind>(session: &KubeSession) -> Result<Vec<K>, String> {
     let all = session.api::<K>().list(&ListParams::default()).await;
     all.map(|all| all.items).map_err(|error| in_words(&error))
@@ -63,12 +56,16 @@ pub async fn group(
     if name != argument || named.is_some() && !is_retired {
         return Ok(as_named);
     }
-    // Who may not list groups can only mean the one of that name.
-    let groups = all::<AvailabilityGroup>(session).await.unwrap_or_default();
+    let groups = match session.api::<AvailabilityGroup>().list(&ListParams::default()).await {
+        Ok(groups) => groups.items,
+        // Who may not list groups can only mean the one of that name.
+        Err(kube::Error::Api(status)) if status.code == 403 => Vec::new(),
+        Err(error) => return Err(in_words(&error)),
+    };
     let has_name = |group: &&AvailabilityGroup| {
         group.spec.stage_of.as_ref().is_some_and(|it| it.database.as_deref() == Some(name))
     };
-    let online = groups.iter().filter(has_name).filter(|group| is_online(group));
+    let online = groups.iter().filter(has_name).filter(|group| group.is_online());
     let online: Vec<_> = online.map(|group| group.name_any()).collect();
     match online.as_slice() {
         [] => Ok(as_named),

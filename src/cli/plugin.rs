@@ -9,9 +9,7 @@ use super::{
     names::Effect::{self, Changes, Reads},
     print_sql, print_upgrade, recovery, report, retire,
     screen::wrapped,
-    selftest,
-    session::without_kind,
-    sql, status, twin, upgrade, why,
+    selftest, sql, status, twin, upgrade, why,
 };
 use crate::model::upgrade::Approval;
 use std::{
@@ -301,9 +299,8 @@ impl PluginCommand {
                     recovery::backup(session, name, keep_days).await
                 }))
             }
-            Self::Restore { mut wanted, print, cluster } if print.print_sql => {
-                wanted.group = without_kind(&wanted.group).into();
-                print_sql::run(&wanted, &print, &cluster)
+            Self::Restore { wanted, print, cluster } if print.print_sql => {
+                print_sql::run(wanted, &print, &cluster)
             }
             Self::Restore { wanted, cluster, .. } => {
                 let effect = if wanted.database.is_some() { Changes } else { Reads };

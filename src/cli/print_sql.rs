@@ -1,7 +1,10 @@
 //! `kubectl quorate restore --print-sql`. It reads the store from where it runs, with a key that the
 //! user may read. With a manifest and the key in files, it needs no cluster.
 
-use super::{KubeSession, cluster::Cluster, exit::print_progress, recovery::Wanted};
+use super::{
+    KubeSession, cluster::Cluster, exit::print_progress, names::Effect, recovery::Wanted,
+    session::without_kind,
+};
 use crate::{
     api::{self, AvailabilityGroup},
     backup::{self, BackupMetrics, World},
@@ -57,12 +60,19 @@ impl GroupLocation<'_> {
 }
 
 pub(super) fn run(
-    wanted: &Wanted,
+    wanted: Wanted,
     from: &PrintArguments,
     cluster: &Cluster,
 ) -> Result<String, String> {
-    let work = |location| script(wanted, from, location, Arc::new(Tcp));
-    if from.file.is_none() || from.keys.is_none() {
+    if from.file.is_none() {
+        return cluster.with_group(&wanted.group.clone(), Effect::Reads, async |session, name| {
+            let wanted = Wanted { group: name.into(), ..wanted };
+            script(&wanted, from, GroupLocation::Cluster(session), Arc::new(Tcp)).await
+        });
+    }
+    let wanted = Wanted { group: without_kind(&wanted.group).into(), ..wanted };
+    let work = |location| script(&wanted, from, location, Arc::new(Tcp));
+    if from.keys.is_none() {
         return cluster.with(|session| work(GroupLocation::Cluster(session)));
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

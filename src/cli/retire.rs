@@ -1,7 +1,8 @@
 //! `kubectl quorate retire`: lists what is left of the version that an upgrade has replaced, and
 //! deletes it on request.
 //!
-//! The old version is the group that the online one names in `spec.stageOf`. Its objects go in the
+//! The old version is the group that the online one names in `spec.stageOf`, or the oldest one that
+//! still exists before that. Its objects go in the
 //! order in which they are listed: the upgrade, the group, and then what a deleted group leaves.
 
 use super::{
@@ -16,18 +17,26 @@ use crate::{
     model::{GroupRole, condition::ConditionType},
     resources::GROUP,
 };
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::{
+    apps::v1::{DaemonSet, Deployment, StatefulSet},
+    batch::v1::CronJob,
+    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret},
+};
 use kube::{
     Api, ResourceExt as _,
-    api::{ApiResource, DeleteParams, DynamicObject, ListParams, ObjectMeta, Preconditions},
+    api::{
+        ApiResource, DeleteParams, DynamicObject, ListParams, ObjectMeta, Patch, PatchParams,
+        Preconditions,
+    },
 };
+use serde::Serialize;
 use serde_json::json;
 
 /// An object of the old version.
 struct Leftover {
     resource: ApiResource,
     metadata: ObjectMeta,
-    /// The pod or group that still names it. Such an object stays.
+    /// The workload or group that still names it. Such an object stays.
     used_by: Option<String>,
 }
 
@@ -52,10 +61,10 @@ impl Leftover {
 /// `name` is the group that is online.
 pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<String, String> {
     let online: AvailabilityGroup = session.find(name).await?;
-    let old = online.spec.stage_of.as_ref().map(|it| it.group.as_str()).ok_or_else(|| {
+    let groups = names::all::<AvailabilityGroup>(&session).await?;
+    let old = oldest_version(&online, &groups).ok_or_else(|| {
         format!("{name} has no spec.stageOf, so no version is known that it has replaced")
     })?;
-    let groups = names::all::<AvailabilityGroup>(&session).await?;
     let mut upgrades = names::all::<RollingUpgrade>(&session).await?;
     upgrades.retain(|upgrade| upgrade.spec.production.availability_group == old);
     let old_group = groups.iter().find(|group| group.name_any() == old);
@@ -66,6 +75,12 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
     let mut leftovers: Vec<_> = upgrades.iter().map(Leftover::of).collect();
     leftovers.extend(old_group.map(Leftover::of));
     let mut labelled = of_group::<PersistentVolumeClaim>(&session, old).await?;
+    if is_later(&online, old_group, &labelled) {
+        return Err(format!(
+            "{old} is newer than {name}, so it may not be the version that {name} has replaced, and \
+             may have the only copy of some writes. If it is not needed, delete it with kubectl"
+        ));
+    }
     labelled.extend(of_group::<Secret>(&session, old).await?);
     labelled.extend(of_group::<ConfigMap>(&session, old).await?);
     let users = users(&session, &groups, old).await?;
@@ -97,6 +112,43 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
     Ok(out)
 }
 
+fn predecessor(group: &AvailabilityGroup) -> Option<&str> {
+    Some(&group.spec.stage_of.as_ref()?.group)
+}
+
+fn oldest_version<'a>(
+    online: &'a AvailabilityGroup,
+    groups: &'a [AvailabilityGroup],
+) -> Option<&'a str> {
+    let retired = |name: &str| {
+        groups
+            .iter()
+            .find(|it| it.name_any() == name && names::role(it) == Some(GroupRole::Retired))
+    };
+    let mut chain = vec![predecessor(online)?];
+    while let Some(earlier) = chain.last().and_then(|name| predecessor(retired(name)?))
+        && retired(earlier).is_some()
+        && !chain.contains(&earlier)
+    {
+        chain.push(earlier);
+    }
+    chain.pop()
+}
+
+/// Whether the name of the old version may have been used again, for a later stage.
+fn is_later(
+    online: &AvailabilityGroup,
+    old: Option<&AvailabilityGroup>,
+    claims: &[Leftover],
+) -> bool {
+    let is_newer =
+        |metadata: &ObjectMeta| metadata.creation_timestamp > online.metadata.creation_timestamp;
+    match old {
+        Some(old) => is_newer(&old.metadata) && predecessor(old) == Some(&online.name_any()),
+        None => !claims.is_empty() && claims.iter().all(|claim| is_newer(&claim.metadata)),
+    }
+}
+
 /// Why the old version may have the only copy, or may have users again.
 fn obstacle(
     online: &AvailabilityGroup,
@@ -104,7 +156,7 @@ fn obstacle(
     upgrades: &[RollingUpgrade],
 ) -> Option<String> {
     let name = online.name_any();
-    if !names::is_online(online) {
+    if !online.is_online() {
         return Some(format!("users are not on {name}"));
     }
     if old.is_some_and(|old| names::role(old) != Some(GroupRole::Retired)) {
@@ -120,6 +172,9 @@ fn obstacle(
         return Some(format!("{name} is not recoverable"));
     }
     upgrades.iter().find_map(|upgrade| {
+        if upgrade.spec.abort == Some(true) && upgrade.spec.discard_stage_writes == Some(true) {
+            return Some(format!("RollingUpgrade {} is to go back to it", upgrade.name_any()));
+        }
         let status = upgrade.status.as_ref();
         match status.and_then(|it| find(&it.conditions, ConditionType::SafeToRetire)) {
             Some(safe) if is_true(safe) => None,
@@ -139,18 +194,38 @@ async fn of_group<K: Kind>(session: &KubeSession, group: &str) -> Result<Vec<Lef
     Ok(found.filter(|it| it.deletion_timestamp.is_none()).map(leftover).collect())
 }
 
-/// The pods and groups that are not the old version's, each with its spec as JSON.
+/// The workloads and groups that are not the old version's, each with its spec as JSON.
 async fn users(
     session: &KubeSession,
     groups: &[AvailabilityGroup],
     old: &str,
 ) -> Result<Vec<(String, String)>, String> {
-    let pods = names::all::<Pod>(session).await?;
-    let pods = pods.iter().filter(|pod| pod.labels().get(GROUP).is_none_or(|group| group != old));
-    let pods = pods.map(|pod| (format!("pod {}", pod.name_any()), json!(pod.spec).to_string()));
-    let groups = groups.iter().filter(|group| group.name_any() != old);
-    let groups = groups.map(|it| (format!("group {}", it.name_any()), json!(it.spec).to_string()));
-    Ok(pods.chain(groups).collect())
+    let mut users = workloads::<Deployment>(session, old).await?;
+    users.extend(workloads::<StatefulSet>(session, old).await?);
+    users.extend(workloads::<DaemonSet>(session, old).await?);
+    users.extend(workloads::<CronJob>(session, old).await?);
+    users.extend(workloads::<Pod>(session, old).await?);
+    let others = groups.iter().filter(|group| group.name_any() != old);
+    users.extend(others.map(|it| (format!("group {}", it.name_any()), json!(it.spec).to_string())));
+    Ok(users)
+}
+
+async fn workloads<K: Kind + Serialize>(
+    session: &KubeSession,
+    old: &str,
+) -> Result<Vec<(String, String)>, String> {
+    let all = match session.api::<K>().list(&ListParams::default()).await {
+        Ok(all) => all.items,
+        // The cluster does not have this kind.
+        Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
+        Err(error) => return Err(in_words(&error)),
+    };
+    let others = all.iter().filter(|it| it.labels().get(GROUP).is_none_or(|group| group != old));
+    let with_spec = |it: &K| {
+        let spec = json!(it).get("spec").map(ToString::to_string).unwrap_or_default();
+        (format!("{} {}", K::kind(&()), it.name_any()), spec)
+    };
+    Ok(others.map(with_spec).collect())
 }
 
 async fn delete(session: &KubeSession, leftovers: &[Leftover]) -> Result<(), String> {
@@ -161,15 +236,22 @@ async fn delete(session: &KubeSession, leftovers: &[Leftover]) -> Result<(), Str
              from Git, then run this command again for the rest"
         ));
     }
-    for leftover in leftovers.iter().filter(|it| it.used_by.is_none()) {
-        let api = Api::<DynamicObject>::namespaced_with(
-            session.client.clone(),
-            &session.namespace,
-            &leftover.resource,
-        );
+    let api = |leftover: &Leftover| {
+        let client = session.client.clone();
+        Api::<DynamicObject>::namespaced_with(client, &session.namespace, &leftover.resource)
+    };
+    let (staying, going): (Vec<_>, Vec<_>) = leftovers.iter().partition(|it| it.used_by.is_some());
+    // Under `deletionPolicy: Delete`, they would go with their owner.
+    let release = Patch::Merge(json!({ "metadata": { "ownerReferences": null } }));
+    for leftover in staying.iter().filter(|it| it.metadata.owner_references.is_some()) {
+        let released =
+            api(leftover).patch(leftover.name(), &PatchParams::default(), &release).await;
+        released.map_err(|error| format!("{}: {}", leftover.title(), in_words(&error)))?;
+    }
+    for leftover in going {
         let same = Preconditions { uid: leftover.metadata.uid.clone(), resource_version: None };
         let params = DeleteParams { preconditions: Some(same), ..DeleteParams::default() };
-        match api.delete(leftover.name(), &params).await {
+        match api(leftover).delete(leftover.name(), &params).await {
             // It has gone with its owner.
             Err(kube::Error::Api(status)) if status.code == 404 => {}
             Err(error) => return Err(format!("{}: {}", leftover.title(), in_words(&error))),

@@ -8,7 +8,10 @@ use super::{
 };
 use crate::{
     api::RollingUpgrade,
-    decide::{observation::upgrade::UpgradeStep, upgrade::Reason},
+    decide::{
+        observation::upgrade::UpgradeStep,
+        upgrade::{Reason, Record},
+    },
     model::upgrade::Approval,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -109,6 +112,11 @@ pub async fn abort(session: KubeSession, argument: &str) -> Result<String, Strin
 pub async fn retry(session: KubeSession, argument: &str) -> Result<String, String> {
     let upgrade = names::upgrade(&session, argument).await?;
     let name = upgrade.name_any();
+    if follows(&upgrade) {
+        return Err(format!(
+            "nothing was changed: {name} follows the other region. Run this command there"
+        ));
+    }
     let progress = progress_hint(&session, &upgrade);
     let value = Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string();
     match (names::step(&upgrade), ready_reason(&upgrade)) {
@@ -132,9 +140,17 @@ pub async fn retry(session: KubeSession, argument: &str) -> Result<String, Strin
 
 /// Whether users were led back after the switch. The stage then keeps their writes for good.
 pub(super) fn was_discarded(upgrade: &RollingUpgrade) -> bool {
-    let record = upgrade.status.as_ref().and_then(|status| status.record.as_ref());
-    let reason = record.and_then(|record| record.get("failure")?.get("reason"));
-    reason == Some(&json!(Reason::Discarded))
+    record(upgrade).is_some_and(|record| record.failed_for(Reason::Discarded))
+}
+
+/// Whether the upgrade of this name in the other region does the work.
+pub(super) fn follows(upgrade: &RollingUpgrade) -> bool {
+    record(upgrade).is_some_and(|record| record.cutover.leader().is_some())
+}
+
+pub(super) fn record(upgrade: &RollingUpgrade) -> Option<Record> {
+    let record = upgrade.status.as_ref()?.record.clone()?;
+    serde_json::from_value(record.into_iter().collect()).ok()
 }
 
 fn progress_hint(session: &KubeSession, upgrade: &RollingUpgrade) -> String {

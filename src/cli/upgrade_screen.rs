@@ -1,7 +1,11 @@
 //! The part of `kubectl quorate status` about a staged upgrade: its steps, the time left, whose turn
 //! it is, and what to type.
 
-use super::{KubeSession, names, screen::wrapped, upgrade::was_discarded};
+use super::{
+    KubeSession, names,
+    screen::wrapped,
+    upgrade::{follows, record, was_discarded},
+};
 use crate::{
     api::{
         AvailabilityGroup, RollingUpgrade,
@@ -99,10 +103,7 @@ pub(super) fn database_name(upgrade: &RollingUpgrade) -> &str {
 fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
     let status = upgrade.status.as_ref()?;
     // The record has the limit with which the attempt began.
-    let recorded = status
-        .record
-        .as_ref()
-        .and_then(|record| record.get("inputs")?.pointer("/desired/readOnly/secs")?.as_i64());
+    let recorded = record(upgrade).map(|record| record.inputs.desired.read_only_limit());
     let of_spec = upgrade.spec.read_only.as_ref().and_then(|it| it.maximum_seconds);
     let allowed = recorded.unwrap_or(of_spec.unwrap_or(DEFAULT_READ_ONLY_SECONDS).into());
     let Some(window) = &status.read_only else {
@@ -133,7 +134,7 @@ fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
     let awaits_retire = approvals.is_some_and(|it| it.retire == Some(ApprovalMode::Manual))
         && !given.any(|it| it.step == Approval::Retire.to_string());
     let reason = ready_reason(upgrade)?;
-    Some(match (names::step(upgrade), reason) {
+    let what = match (names::step(upgrade), reason) {
         (UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval) => approve(Approval::Start),
         (UpgradeStep::Switching, Reason::AwaitingApproval) => approve(Approval::Switch),
         (UpgradeStep::RunningScript, Reason::ScriptFailed) => format!(
@@ -149,8 +150,8 @@ fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
             format!("correct the script; or correct the data, then {}", command("retry"))
         }
         (UpgradeStep::RolledBack, Reason::Emptying) => return None,
-        _ if holds(ConditionType::Stalled) => reason.remedy()?.into(),
-        _ if holds(ConditionType::SafeToRetire) => command("retire"),
-        _ => return None,
-    })
+        _ if holds(ConditionType::Stalled) => return reason.remedy().map(Into::into),
+        _ => return holds(ConditionType::SafeToRetire).then(|| command("retire")),
+    };
+    Some(if follows(upgrade) { "see this upgrade in the leading region".into() } else { what })
 }

@@ -12,7 +12,7 @@ use super::{
     },
     twin::Twin,
 };
-use crate::model::{FailoverMode, Management, SecondaryConnections, update::UpdateMode};
+use crate::model::{FailoverMode, GroupRole, Management, SecondaryConnections, update::UpdateMode};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -560,6 +560,14 @@ pub struct UpdateWindow {
 }
 
 impl AvailabilityGroup {
+    /// Whether its status says that it has databases, and that users are on it or on its leader.
+    pub fn is_online(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| {
+            matches!(status.role, Some(GroupRole::Production | GroupRole::Follower))
+                && status.databases.iter().any(|database| database.known)
+        })
+    }
+
     /// Whether the `RollingUpgrade`s of a namespace may use this group.
     pub fn admits_upgrades_from(&self, namespace: &str) -> bool {
         self.metadata

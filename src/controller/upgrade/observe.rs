@@ -210,6 +210,7 @@ impl Observer {
                 .remove(&desired.name),
             production,
             stage,
+            successor: record.as_ref().and_then(|record| successor(shared, &desired, record)),
             geo,
             traffic: traffic::service(&surroundings.services, &desired),
             database,
@@ -393,6 +394,23 @@ async fn read_logs(
         known.filter(|(replica, _)| replica == primary).map(|(_, logs)| logs).unwrap_or_default();
     facts.logs = logs::read(instances.get(&slot)?, primary, facts, &commits, &known).await;
     Some((primary.clone(), facts.logs.clone()))
+}
+
+/// A third group that has users, and has replaced the stage or carries the database's name.
+fn successor(shared: &Shared, desired: &DesiredUpgrade, record: &Record) -> Option<String> {
+    if !record.is_switched() || record.step < UpgradeStep::Soaking {
+        return None;
+    }
+    let [old, new] = desired.slots.each_ref().map(|(group, _)| group.as_str());
+    let name = desired.database.as_ref().map(GroupName::as_str);
+    let all = shared.stores.groups.within(&desired.namespace, |_| true);
+    all.iter().filter_map(|it| it.parse()?.0.ok()).find_map(|group| {
+        let stage_of = group.spec.stage_of.as_ref()?;
+        let follows =
+            stage_of.group == new || name.is_some() && stage_of.database.as_deref() == name;
+        let is_online = follows && group.is_online();
+        group.metadata.name.filter(|own| is_online && own != old && own != new)
+    })
 }
 
 fn sa_password_differs(instances: &BTreeMap<Slot, Instances>) -> bool {

@@ -49,6 +49,7 @@ impl World {
         });
         let mut observation = UpgradeObservation {
             dry_run: None,
+            successor: None,
             geo: None,
             at: self.at,
             desired: self.desired.clone(),

@@ -30,7 +30,9 @@ async fn shows(stage: &Stage, name: &str, all: &[&str]) {
 #[tokio::test(start_paused = true)]
 async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
     budget(150_000);
-    let stage = printed::with_login(Setup::new(10_970));
+    let stage = printed::with_login(
+        Setup::new(10_970).spec(|spec| spec["storage"]["deletionPolicy"] = "Delete".into()),
+    );
     printed::start(&stage).await;
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("V1__Add invoice.sql"), SCRIPT).unwrap();
@@ -71,10 +73,14 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
         "containers": [{ "name": "report", "image": "report:1" }],
         "volumes": [{ "name": "ca", "configMap": { "name": "orders-ca" } }],
     });
-    stage.with(("v1", "Pod"), ("shop", "report"), ("spec", pod));
+    let labels = json!({ "app": "report" });
+    let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+    let stopped =
+        json!({ "replicas": 0, "selector": { "matchLabels": labels }, "template": template });
+    stage.with(("apps/v1", "Deployment"), ("shop", "report"), ("spec", stopped));
     let listed = retire(person(&stage), "orders-v2", false).await.unwrap();
     assert!(listed.contains("PersistentVolumeClaim data-orders-0\n"), "{listed}");
-    assert!(listed.contains("ConfigMap orders-ca stays: pod report"), "{listed}");
+    assert!(listed.contains("ConfigMap orders-ca stays: Deployment report"), "{listed}");
     assert_eq!(stage.of_group("pods", "orders").len(), 3);
     retire(person(&stage), "orders-v2", true).await.unwrap();
     let is_gone = |stage: &Stage| {

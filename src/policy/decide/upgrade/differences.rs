@@ -32,7 +32,17 @@ pub fn of_specs(
     production: &Participant,
     stage: &Participant,
 ) -> Vec<String> {
-    let mut problems = object_problems(production, stage);
+    [object_problems(production, stage), of_fields(observation, production, stage)].concat()
+}
+
+/// The differences that count in the follower's region, too, where the groups have their own
+/// manifests.
+pub fn of_fields(
+    observation: &UpgradeObservation,
+    production: &Participant,
+    stage: &Participant,
+) -> Vec<String> {
+    let mut problems = Vec::new();
     if production.recoverable.is_some() && stage.recoverable.is_none() {
         problems.push(Check::NotRecoverable.says(format_args!(
             "spec.stage.availabilityGroup: production has backups, and the new version would have \

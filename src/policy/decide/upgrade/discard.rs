@@ -75,6 +75,12 @@ pub fn begin(view: &UpgradeView<'_>) -> Plan {
             format!("{group} is part of RollingUpgrade {name}; roll that back first"),
         );
     }
+    if let Some(successor) = &view.observation.successor {
+        let message = format!(
+            "cannot go back: a later upgrade has switched users to {successor}; roll that back first"
+        );
+        return view.wait(Reason::GroupBusy, message);
+    }
     if production.claim(ours).is_none() {
         let why = format!("AvailabilityGroup {} was deleted or re-created", production.name);
         return stays(Reason::Retired, why);

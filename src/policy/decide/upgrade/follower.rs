@@ -3,7 +3,8 @@
 //! right, and says what to do if the other region is lost.
 
 use super::{
-    Action, Cutover, Failure, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, links,
+    Action, Cutover, Failure, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep,
+    differences, links,
     observation::{Participant, SlotFacts},
     preflight, prepare, traffic,
     view::READ_ONLY_POLL_INTERVAL,
@@ -265,6 +266,11 @@ fn problem(observation: &UpgradeObservation, record: &Record) -> Option<String> 
             "{} does not follow a twin; it must follow the other region's stage",
             stage.name
         ));
+    }
+    let production = observation.production.found.as_ref().filter(|_| record.is_preparing());
+    let differences = production.map(|it| differences::of_fields(observation, it, stage));
+    if let Some(differences) = differences.filter(|all| !all.is_empty()) {
+        return Some(differences.join("; "));
     }
     if record.step == UpgradeStep::Preflight || !record.is_preparing() {
         return None;

@@ -306,6 +306,9 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
                 .unwrap_or_default();
             format!("{} in {}: {}; {kept}{next}", failure.reason, failure.step, failure.message)
         }
+        None if let Some(successor) = &observation.successor => {
+            format!("users were switched to {}, and later to {successor}", observation.stage.group)
+        }
         None if observation.stage.is_gone() => {
             format!("users were switched to {}, which no longer exists", observation.stage.group)
         }

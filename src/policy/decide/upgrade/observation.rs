@@ -36,6 +36,9 @@ pub struct UpgradeObservation {
     pub production: SlotFacts,
     /// The new version of the application, with its group.
     pub stage: SlotFacts,
+    /// The group to which a later upgrade has switched the stage's users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<String>,
     /// The copies that `spec.geo` names.
     pub geo: Option<GeoFacts>,
     /// What the upgrade of this name in the cluster of production's twin reports. `None`: nothing

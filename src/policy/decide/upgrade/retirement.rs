@@ -11,6 +11,9 @@ pub fn if_lost(observation: &UpgradeObservation, record: &Record) -> Option<Plan
     if !is_over || observation.production.is_gone() || discard::is_wanted(observation, record) {
         return None;
     }
+    if observation.successor.is_some() {
+        return None;
+    }
     let old = &observation.production.group;
     let new = &observation.stage.group;
     let what = match &observation.stage.found {
@@ -32,8 +35,14 @@ pub fn if_lost(observation: &UpgradeObservation, record: &Record) -> Option<Plan
 /// Why the old version is still needed. `None`: the new one serves, and can be restored if it has
 /// backups.
 pub fn need_for_old_version(observation: &UpgradeObservation) -> Option<String> {
+    if observation.desired.abort && observation.desired.discards {
+        return Some("spec.abort and spec.discardStageWrites ask for going back to it".into());
+    }
     let Some(stage) = &observation.stage.found else {
-        return Some(format!("AvailabilityGroup {}", observation.stage.why_missing()));
+        let later = observation.successor.as_ref();
+        let later = later.map(|name| format!(", and this upgrade does not check {name}"));
+        let missing = observation.stage.why_missing();
+        return Some(format!("AvailabilityGroup {missing}{}", later.unwrap_or_default()));
     };
     let new = &stage.name;
     if stage.primary().is_none() {
