@@ -89,6 +89,7 @@ impl World {
                 )
             });
         let mut observation = Observation {
+            spec_error: None,
             claims: Some(claims.collect()),
             created: None,
             hibernation: None,
