@@ -4,15 +4,15 @@
 
 use super::AvailabilityGroup;
 use crate::model::{Group, backup, managed::ObjectKind, name::hash};
-use Comparison::{Entries, Equal, MayDiffer, OwnCheck};
-use Purpose::{Restore, SelfTest, Stage};
+use CopyPurpose::{Restore, SelfTest, Stage};
+use StageRule::{Entries, Equal, MayDiffer, OwnCheck};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// For what a group is made from another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum CopyPurpose {
     /// `print-upgrade`: it is to take the original's place.
     Stage,
     /// `restore --into`: it has the original's data, and runs beside it.
@@ -24,7 +24,7 @@ pub enum Purpose {
 /// How a stage is compared with production. Values come from the parsed spec, so a default equals
 /// the same value written out.
 #[derive(Clone, Copy)]
-pub enum Comparison {
+pub enum StageRule {
     /// An upgrade is a usual time to change it, or it belongs to one group.
     MayDiffer,
     /// A check of Preflight compares what the field results in.
@@ -35,11 +35,11 @@ pub enum Comparison {
     Entries(fn(&Group) -> Vec<(String, Value)>),
 }
 
-const ALL: &[Purpose] = &[Stage, Restore, SelfTest];
-const WITH_DATA: &[Purpose] = &[Stage, Restore];
+const ALL: &[CopyPurpose] = &[Stage, Restore, SelfTest];
+const WITH_DATA: &[CopyPurpose] = &[Stage, Restore];
 
 /// The top-level fields. A command may leave out or replace parts of one that it copies.
-pub const FIELDS: &[(&str, &[Purpose], Comparison)] = &[
+pub const FIELDS: &[(&str, &[CopyPurpose], StageRule)] = &[
     ("acceptEula", WITH_DATA, MayDiffer),
     ("adminSecret", WITH_DATA, Equal(admin_secret)),
     ("asynchronous", WITH_DATA, MayDiffer),
@@ -77,7 +77,7 @@ pub const FIELDS: &[(&str, &[Purpose], Comparison)] = &[
 ];
 
 /// The spec of a group for another one with this name.
-pub fn copy(original: &AvailabilityGroup, purpose: Purpose, name: &str) -> Value {
+pub fn copy(original: &AvailabilityGroup, purpose: CopyPurpose, name: &str) -> Value {
     let spec = json!(original.spec);
     let copied = FIELDS.iter().filter(|(_, purposes, _)| purposes.contains(&purpose));
     let mut copy =
@@ -114,7 +114,7 @@ pub fn compared() -> impl Iterator<Item = &'static str> {
 
 /// A hash of each compared value, by its field and its entry. The entry of a whole field is empty.
 pub fn hashes(group: &Group) -> BTreeMap<String, BTreeMap<String, String>> {
-    let of_field = |(field, _, comparison): &(&str, _, Comparison)| {
+    let of_field = |(field, _, comparison): &(&str, _, StageRule)| {
         let values = match comparison {
             MayDiffer | OwnCheck => return None,
             Equal(value) => vec![(String::new(), value(group))],
@@ -137,11 +137,13 @@ fn configuration(group: &Group) -> Vec<(String, Value)> {
 /// Preflight compares the password Secrets.
 fn logins(group: &Group) -> Vec<(String, Value)> {
     let listed = group.logins.iter().filter(|login| login.name.as_str() != backup::LOGIN);
-    let entries = listed.map(|login| {
+    let entries = listed.flat_map(|login| {
         let mut databases = login.databases.clone();
         databases.values_mut().for_each(|roles| roles.sort());
-        let secret = login.connection.as_ref().map(|secret| &secret.name);
-        (login.name.to_string(), json!([databases, secret]))
+        let name = &login.name;
+        let secret = login.connection.as_ref();
+        let secret = secret.map(|it| (format!("connectionSecret of {name}"), json!(it.name)));
+        [(name.to_string(), json!(databases))].into_iter().chain(secret)
     });
     entries.collect()
 }

@@ -3,7 +3,7 @@
 use super::{
     KubeSession,
     exit::print_progress,
-    names::{self, Effect, FoundGroup},
+    names::{self, CommandEffect, FoundGroup},
     screen,
     session::in_words,
 };
@@ -93,7 +93,7 @@ impl Cluster {
     pub fn with_group<T>(
         &self,
         argument: &str,
-        effect: Effect,
+        effect: CommandEffect,
         work: impl AsyncFnOnce(KubeSession, &str) -> Result<T, String>,
     ) -> Result<T, String> {
         self.with(async |session| {

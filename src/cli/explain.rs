@@ -1,6 +1,6 @@
 //! `kubectl quorate explain`: prints the plan for an observation, in words for people.
 
-use super::{cluster::Cluster, names::Effect, operator::leader, screen::wrapped};
+use super::{cluster::Cluster, names::CommandEffect, operator::leader, screen::wrapped};
 use crate::{
     api::AvailabilityGroup,
     decide::{
@@ -24,7 +24,7 @@ use std::{
 
 /// Has the leading operator observe a group now, and explains the observation.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
-    let observation = cluster.with_group(name, Effect::Reads, async |session, name| {
+    let observation = cluster.with_group(name, CommandEffect::Reads, async |session, name| {
         session.find::<AvailabilityGroup>(name).await?;
         let namespace = &session.namespace;
         let page =

@@ -44,6 +44,7 @@ mod stage;
 pub mod status;
 pub mod twin;
 pub mod upgrade;
+mod upgrade_facts;
 pub mod upgrade_screen;
 pub mod why;
 

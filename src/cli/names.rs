@@ -16,7 +16,7 @@ use kube::{ResourceExt as _, api::ListParams};
 
 /// What a command may do to a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum CommandEffect {
     Reads,
     Changes,
 }
@@ -42,7 +42,7 @@ pub(super) async fn all<K: Kind>(session: &KubeSession) -> Result<Vec<K>, String
 pub async fn group(
     session: &KubeSession,
     argument: &str,
-    effect: Effect,
+    effect: CommandEffect,
 ) -> Result<FoundGroup, String> {
     let name = without_kind(argument);
     let named = session.get::<AvailabilityGroup>(name).await?;
@@ -69,7 +69,7 @@ pub async fn group(
     let online: Vec<_> = online.map(|group| group.name_any()).collect();
     match online.as_slice() {
         [] => Ok(as_named),
-        [one] if is_retired && effect == Effect::Changes => Err(format!(
+        [one] if is_retired && effect == CommandEffect::Changes => Err(format!(
             "nothing was done: {name} is both a retired group and the name by which clients reach \
              {one}. For the online version, name {one}; for the retired one, ag/{name}"
         )),

@@ -6,7 +6,7 @@ use super::{
     connect, deprecated,
     exit::{print_answer, print_cluster_answer},
     explain, failover, force, import,
-    names::Effect::{self, Changes, Reads},
+    names::CommandEffect::{self, Changes, Reads},
     print_sql, print_upgrade, recovery, report, retire,
     screen::wrapped,
     selftest, sql, status, twin, upgrade, why,
@@ -229,7 +229,7 @@ pub struct GroupArguments {
 impl GroupArguments {
     fn with(
         &self,
-        effect: Effect,
+        effect: CommandEffect,
         work: impl AsyncFnOnce(KubeSession, &str) -> Result<String, String>,
     ) -> Result<String, String> {
         self.cluster.with_group(&self.group, effect, work)

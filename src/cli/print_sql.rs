@@ -2,7 +2,7 @@
 //! user may read. With a manifest and the key in files, it needs no cluster.
 
 use super::{
-    KubeSession, cluster::Cluster, exit::print_progress, names::Effect, recovery::Wanted,
+    KubeSession, cluster::Cluster, exit::print_progress, names::CommandEffect, recovery::Wanted,
     session::without_kind,
 };
 use crate::{
@@ -65,10 +65,14 @@ pub(super) fn run(
     cluster: &Cluster,
 ) -> Result<String, String> {
     if from.file.is_none() {
-        return cluster.with_group(&wanted.group.clone(), Effect::Reads, async |session, name| {
-            let wanted = Wanted { group: name.into(), ..wanted };
-            script(&wanted, from, GroupLocation::Cluster(session), Arc::new(Tcp)).await
-        });
+        return cluster.with_group(
+            &wanted.group.clone(),
+            CommandEffect::Reads,
+            async |session, name| {
+                let wanted = Wanted { group: name.into(), ..wanted };
+                script(&wanted, from, GroupLocation::Cluster(session), Arc::new(Tcp)).await
+            },
+        );
     }
     let wanted = Wanted { group: without_kind(&wanted.group).into(), ..wanted };
     let work = |location| script(&wanted, from, location, Arc::new(Tcp));

@@ -4,7 +4,7 @@ use super::{KubeSession, migrations, screen::kubectl};
 use crate::{
     api::{
         self, AvailabilityGroup,
-        fields::{self, Purpose},
+        fields::{self, CopyPurpose},
         v1alpha1::{
             AvailabilityGroupSpec,
             availability_group::{Database, StageOf},
@@ -209,7 +209,7 @@ fn stage_spec(
 ) -> Result<AvailabilityGroupSpec, String> {
     let name = production.name_any();
     let status = production.status.clone().unwrap_or_default();
-    let copy = fields::copy(production, Purpose::Stage, &next(&name));
+    let copy = fields::copy(production, CopyPurpose::Stage, &next(&name));
     let mut spec: AvailabilityGroupSpec =
         serde_json::from_value(copy).map_err(|error| error.to_string())?;
     spec.stage_of = Some(StageOf { group: name.clone(), database });

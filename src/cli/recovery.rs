@@ -12,7 +12,7 @@ use crate::{
     api::{
         AvailabilityGroup, Backup, Kind,
         condition::holds,
-        fields::{self, Purpose},
+        fields::{self, CopyPurpose},
         to_yaml,
         v1alpha1::{
             AvailabilityGroupSpec,
@@ -252,7 +252,7 @@ fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
 /// A group like this one that begins from its backups. It has neither the addresses and
 /// certificates of the old one, nor its twin.
 fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<String, String> {
-    let copy = fields::copy(&group, Purpose::Restore, name);
+    let copy = fields::copy(&group, CopyPurpose::Restore, name);
     let mut spec: AvailabilityGroupSpec =
         serde_json::from_value(copy).map_err(|error| error.to_string())?;
     spec.restore_from = Some(from);

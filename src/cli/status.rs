@@ -2,7 +2,7 @@
 
 use super::{
     KubeSession,
-    names::{self, Effect, FoundGroup},
+    names::{self, CommandEffect, FoundGroup},
     operator::{Leader, SYSTEM, leader},
     screen::{ago, printable, wrapped},
     session::in_words,
@@ -52,7 +52,7 @@ pub(super) async fn find_noted(
     session: &KubeSession,
     argument: &str,
 ) -> Result<(String, AvailabilityGroup), String> {
-    let FoundGroup { name, note } = names::group(session, argument, Effect::Reads).await?;
+    let FoundGroup { name, note } = names::group(session, argument, CommandEffect::Reads).await?;
     let note = note.map(|note| wrapped("", &note)).unwrap_or_default();
     Ok((note, session.find(&name).await?))
 }

@@ -4,14 +4,11 @@ use super::{
     KubeSession,
     change::change,
     names,
-    upgrade_screen::{database_name, ready_reason},
+    upgrade_facts::{database_name, follows, ready_reason, was_discarded},
 };
 use crate::{
     api::RollingUpgrade,
-    decide::{
-        observation::upgrade::UpgradeStep,
-        upgrade::{Reason, Record},
-    },
+    decide::{observation::upgrade::UpgradeStep, upgrade::Reason},
     model::upgrade::Approval,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -136,21 +133,6 @@ pub async fn retry(session: KubeSession, argument: &str) -> Result<String, Strin
              {progress}"
         )),
     }
-}
-
-/// Whether users were led back after the switch. The stage then keeps their writes for good.
-pub(super) fn was_discarded(upgrade: &RollingUpgrade) -> bool {
-    record(upgrade).is_some_and(|record| record.failed_for(Reason::Discarded))
-}
-
-/// Whether the upgrade of this name in the other region does the work.
-pub(super) fn follows(upgrade: &RollingUpgrade) -> bool {
-    record(upgrade).is_some_and(|record| record.cutover.leader().is_some())
-}
-
-pub(super) fn record(upgrade: &RollingUpgrade) -> Option<Record> {
-    let record = upgrade.status.as_ref()?.record.clone()?;
-    serde_json::from_value(record.into_iter().collect()).ok()
 }
 
 fn progress_hint(session: &KubeSession, upgrade: &RollingUpgrade) -> String {

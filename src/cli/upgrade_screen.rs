@@ -4,18 +4,18 @@
 use super::{
     KubeSession, names,
     screen::wrapped,
-    upgrade::{follows, record, was_discarded},
+    upgrade_facts::{condition, database_name, follows, ready_reason, record, was_discarded},
 };
 use crate::{
     api::{
         AvailabilityGroup, RollingUpgrade,
-        condition::{find, is_true},
+        condition::is_true,
         v1alpha1::rolling_upgrade::{ApprovalMode, DEFAULT_READ_ONLY_SECONDS},
     },
     decide::{diagnose::list, observation::upgrade::UpgradeStep, upgrade::Reason},
     model::{condition::ConditionType, upgrade::Approval},
 };
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use strum::VariantArray as _;
 
@@ -82,22 +82,8 @@ pub(super) fn paragraph(upgrade: &RollingUpgrade) -> String {
     wrapped("", &format!("Upgrade {name}, {step}: {}{turn}", message(upgrade)))
 }
 
-fn condition(upgrade: &RollingUpgrade, kind: ConditionType) -> Option<&Condition> {
-    find(&upgrade.status.as_ref()?.conditions, kind)
-}
-
-pub(super) fn ready_reason(upgrade: &RollingUpgrade) -> Option<Reason> {
-    condition(upgrade, ConditionType::Ready)?.reason.parse().ok()
-}
-
 fn message(upgrade: &RollingUpgrade) -> &str {
     condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |it| &it.message)
-}
-
-/// The name that stays the same through the upgrade, if it has one.
-pub(super) fn database_name(upgrade: &RollingUpgrade) -> &str {
-    let spec = &upgrade.spec;
-    spec.traffic.database.as_deref().unwrap_or(&spec.stage.availability_group)
 }
 
 fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {

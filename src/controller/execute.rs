@@ -115,7 +115,7 @@ pub async fn execute<E: Executor, R>(
 
 /// What became of the attempt to start a step.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Start {
+enum StepStart {
     Sent,
     /// It is a write to Kubernetes, which the caller takes in the foreground.
     ToBeWritten,
@@ -138,9 +138,9 @@ impl<E: Executor> Execution<'_, E> {
         let mut writes = Vec::new();
         for step in wave {
             match self.start(step, StepPosition::Chain).await {
-                Start::BacksOff => is_complete = false,
-                Start::ToBeWritten => writes.push(step),
-                Start::Sent | Start::Skipped => {}
+                StepStart::BacksOff => is_complete = false,
+                StepStart::ToBeWritten => writes.push(step),
+                StepStart::Sent | StepStart::Skipped => {}
             }
         }
         let running = self.executor.running();
@@ -160,12 +160,12 @@ impl<E: Executor> Execution<'_, E> {
                     continue;
                 }
                 let start = if !is_event && self.is_held_up(step, lane, earlier) {
-                    Start::Skipped
+                    StepStart::Skipped
                 } else {
                     self.start(step, StepPosition::Lane).await
                 };
-                has_started = matches!(start, Start::Sent | Start::ToBeWritten);
-                writes.extend((start == Start::ToBeWritten).then_some(step));
+                has_started = matches!(start, StepStart::Sent | StepStart::ToBeWritten);
+                writes.extend((start == StepStart::ToBeWritten).then_some(step));
             }
         }
         // One at a time, so that a failed write keeps no other from being taken.
@@ -187,28 +187,28 @@ impl<E: Executor> Execution<'_, E> {
     }
 
     /// Starts a step in the background, if it may run now.
-    async fn start(&mut self, step: &E::Step, position: StepPosition) -> Start {
+    async fn start(&mut self, step: &E::Step, position: StepPosition) -> StepStart {
         if self.executor.running().iter().any(|running| running.step == *step) {
-            return Start::Skipped;
+            return StepStart::Skipped;
         }
         if self.executor.is_backing_off(step) {
             self.done.is_backing_off = true;
-            return Start::BacksOff;
+            return StepStart::BacksOff;
         }
         let running = match step.instance() {
-            Some(_) if !self.executor.is_due(step, position) => return Start::Skipped,
+            Some(_) if !self.executor.is_due(step, position) => return StepStart::Skipped,
             Some(replica) => {
                 let batches = self.executor.batches(step).await;
                 RunningStep::send(step.clone(), replica, batches, self.permits)
             }
-            None if position == StepPosition::Chain => return Start::ToBeWritten,
+            None if position == StepPosition::Chain => return StepStart::ToBeWritten,
             None => match self.executor.background_write(step) {
                 Some(write) => RunningStep::write(step.clone(), write),
-                None => return Start::ToBeWritten,
+                None => return StepStart::ToBeWritten,
             },
         };
         self.executor.running().push(running);
-        Start::Sent
+        StepStart::Sent
     }
 
     /// Takes the writes, and waits for the running steps. Returns whether all have succeeded.

@@ -4,7 +4,7 @@ use super::{release::release, step::TestStep};
 use crate::{
     api::{
         AvailabilityGroup,
-        fields::{self, Purpose, rename_in_spreading},
+        fields::{self, CopyPurpose, rename_in_spreading},
     },
     model::{backup::Store, group::is_standard, quantity, version},
     resources::merged,
@@ -203,7 +203,7 @@ const OWN_NAME: &str = "$(GROUP)";
 /// Image, storage, placement and settings of a group. Only what is named here is copied, so a new
 /// field of the spec brings no data and no address along.
 pub fn copy_of(group: &AvailabilityGroup) -> Value {
-    let spec = fields::copy(group, Purpose::SelfTest, OWN_NAME);
+    let spec = fields::copy(group, CopyPurpose::SelfTest, OWN_NAME);
     let mut copy = merged(
         merged(pick(&spec, &["image", "collation", "failover"]), replicas_of(&spec)),
         json!({

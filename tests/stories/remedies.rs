@@ -27,6 +27,7 @@ const STORIES: &[(&str, &str, &str)] = &[
     ("ManualFailoverOnly", "remedies", "a_planned_failover_ends"),
     ("NameTaken", "remedies", "a_new_group_starts_once"),
     ("NewerFormat", "releases/newer", "instances_that_are_too_new_get"),
+    ("NewVersionLost", "upgrades/retirement", "the_old_version_is_needed_again"),
     ("NotSynchronized", "remedies", "the_old_primary_ends_the_wait_of_a"),
     ("OperatorFault", "operator", "a_panic_of_the_operator"),
     ("PreflightFailed", "remedies", "an_upgrade_begins_once"),

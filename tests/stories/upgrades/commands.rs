@@ -5,7 +5,7 @@ use crate::stage::{Setup, Stage, budget, seconds, upgrade::SCRIPT};
 use quorate::{
     cli::{
         KubeSession,
-        names::{self, Effect},
+        names::{self, CommandEffect},
         print_upgrade::{UpgradeArguments, print_upgrade},
         retire::retire,
         status::status,
@@ -65,7 +65,8 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
         .await;
     shows(&stage, "ag/orders", &["orders is retired"]).await;
     let session = person(&stage);
-    let meant = async |name| names::group(&session, name, Effect::Changes).await.map(|it| it.name);
+    let meant =
+        async |name| names::group(&session, name, CommandEffect::Changes).await.map(|it| it.name);
     assert!(meant("orders").await.unwrap_err().contains("for the retired one, ag/orders"));
     assert_eq!(meant("ag/orders").await.unwrap(), "orders");
 

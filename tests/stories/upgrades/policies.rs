@@ -165,6 +165,7 @@ async fn services_that_do_not_exist_yet_are_tried_as_they_will_be_created() {
     group["spec"]["stageOf"]["database"] = "sales".into();
     group["spec"]["services"] = json!({ "readWrite": { "type": "NodePort" } });
     upgrade["spec"]["traffic"]["database"] = "sales".into();
+    upgrade["spec"]["allowedDifferences"] = json!(["services"]);
     let names = quorate::resources::service_hosts(&"sales".to_owned().try_into().unwrap(), "shop");
     stage.change(|spec| spec["tls"] = json!({ "names": names }));
     printed::apply(&stage, &[group, upgrade.clone()], SCRIPT);

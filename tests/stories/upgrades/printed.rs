@@ -361,9 +361,9 @@ async fn preflight_refuses_a_stage_that_clients_could_not_move_to() {
     change(&|spec| {
         spec["stageOf"]["group"] = "orders".into();
         spec["databases"] = stage.spec()["databases"].clone();
-        spec["logins"] = stage.spec()["logins"].clone();
     });
-    for secret in ["orders-v2-ca-key", "orders-v2-tls"] {
+    says("delete Secret orders-v2-admin").await;
+    for secret in ["orders-v2-ca-key", "orders-v2-tls", "orders-v2-admin"] {
         stage.plane.api.remove("user", "secrets", "shop", secret, None);
     }
     assert_eq!(stage.is_over_within(seconds(400)).await, "Succeeded");

@@ -1,12 +1,7 @@
 //! What production has, and the stage lacks. The switch would undo it, so it is compared in every
 //! reconcile until the fence closes, which may be days after Preflight.
 
-use super::{
-    Check, UpgradeObservation,
-    observation::Participant,
-    preflight::{other_version, production_problems, unlisted_databases},
-    view::UpgradeView,
-};
+use super::{Check, UpgradeObservation, observation::Participant, view::UpgradeView};
 use crate::{
     decide::diagnose::list,
     model::{DatabaseName, managed::ObjectKind, name::is_same, upgrade::AGENT_JOBS},
@@ -15,18 +10,7 @@ use crate::{
 /// Most jobs that a message names.
 const MAX_NAMED_JOBS: usize = 10;
 
-/// Every difference of a stage that has production's databases, each with its remedy.
-pub fn all(view: &UpgradeView<'_>) -> Vec<String> {
-    let UpgradeView { observation, production, stage, .. } = *view;
-    let mut problems = production_problems(production);
-    problems.extend(unlisted_databases(production, stage, "spec.stage"));
-    problems.extend(other_version(production, stage, "spec.stage"));
-    problems.extend(of_specs(observation, production, stage));
-    problems.extend(missing_jobs(view));
-    problems
-}
-
-/// The differences that Preflight can see, too.
+/// The differences that need no data on the stage, so that Preflight sees them, too.
 pub fn of_specs(
     observation: &UpgradeObservation,
     production: &Participant,
@@ -64,6 +48,8 @@ fn other_fields(
 ) -> Option<String> {
     let takes_name = stage.objects.stage_of.as_ref()?.database.is_some();
     let allowed = &observation.desired.allowed_differences;
+    // The upgrade copies a login that the stage does not list, and its users come with the data.
+    let is_login = |entry: &str| production.objects.passwords.keys().any(|it| it.as_str() == entry);
     let mut differing = Vec::new();
     let mut places = Vec::new();
     for (field, entries) in &production.objects.fields {
@@ -72,9 +58,12 @@ fn other_fields(
             continue;
         }
         let of_stage = stage.objects.fields.get(field);
-        let others = entries
-            .iter()
-            .filter(|(entry, hash)| of_stage.and_then(|it| it.get(*entry)) != Some(*hash));
+        let others = entries.iter().filter(|(entry, hash)| {
+            match of_stage.and_then(|entries| entries.get(*entry)) {
+                Some(its) => its != *hash,
+                None => field != "logins" || !is_login(entry),
+            }
+        });
         let Some(names) = list(others.map(|(entry, _)| entry)) else { continue };
         let names = if names.is_empty() { names } else { format!(" ({names})") };
         differing.push(field);
@@ -110,7 +99,7 @@ fn other_sa_password(
 }
 
 /// Enabled jobs of production's primary that the stage lacks, and that the upgrade does not copy.
-fn missing_jobs(view: &UpgradeView<'_>) -> Option<String> {
+pub fn missing_jobs(view: &UpgradeView<'_>) -> Option<String> {
     let [old, new] = [view.production, view.stage]
         .map(|group| group.primary_facts()?.objects.as_ref()?.as_ref().ok()?.jobs.as_ref());
     let new = new.filter(|_| !view.observation.desired.allowed_differences.contains(AGENT_JOBS))?;

@@ -4,6 +4,7 @@ use super::{
     Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation, differences,
     observation::{Participant, ScriptFacts, SlotFacts},
     traffic, twins,
+    view::UpgradeView,
 };
 use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
@@ -273,6 +274,16 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
     if databases(group).is_empty() {
         problems.push(Check::NoDatabases.says(format_args!("{subject} has no databases; add one")));
     }
+    problems
+}
+
+/// The checks that are repeated once the stage has production's databases, each with its remedy.
+pub fn repeated(view: &UpgradeView<'_>) -> Vec<String> {
+    let mut problems = production_problems(view.production);
+    problems.extend(unlisted_databases(view.production, view.stage, "spec.stage"));
+    problems.extend(other_version(view.production, view.stage, "spec.stage"));
+    problems.extend(differences::of_specs(view.observation, view.production, view.stage));
+    problems.extend(differences::missing_jobs(view));
     problems
 }
 

@@ -2,11 +2,11 @@
 //! before.
 
 use super::{
-    Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep, differences,
+    Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep,
     give_up::give_up,
     logins,
     observation::{Participant, ScriptFacts, ScriptJobState, SlotFacts},
-    preflight::{databases, script_problems},
+    preflight::{self, databases, script_problems},
     record::ReadOnlyWindow,
     rehearsal::RehearsalNeed,
     script, sessions, stage_fence, traffic, twins,
@@ -311,7 +311,7 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
     }
-    let differences = differences::all(view).join("; ");
+    let differences = preflight::repeated(view).join("; ");
     if !differences.is_empty() {
         if view.record.allows(Approval::Start) {
             return view.wait(Reason::PreflightFailed, differences).wave(started);
