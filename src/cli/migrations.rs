@@ -152,6 +152,7 @@ mod tests {
             (&[("a/1.sql", one), ("b/1.sql", one)][..], "would both be 1.sql"),
             (&[("V1__a.sql", one), ("flyway.conf", one)], "decide what Flyway runs"),
             (&[("1.sql", b"SELECT $(missing);")], "missing"),
+            (&[("1.sql", b"DROP VIEW v;\nCREATE VIEW v AS SELECT 1 AS n;")], "put GO on a line"),
             (&[("README.md", one)], "no files found"),
         ] {
             let error = read_files(files).unwrap_err();

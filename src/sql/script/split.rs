@@ -273,6 +273,13 @@ impl Cut {
                         is not an error: use severity 16, as in RAISERROR('..', 16, 127)";
             self.fault(self.first, what.into());
         }
+        if let Some(statement) = late_definition(&code) {
+            let what = format!(
+                "this batch has {statement} after another statement, which SQL Server refuses \
+                 (error 111): put GO on a line of its own before it"
+            );
+            self.fault(self.first, what);
+        }
         // sqlpackage drops every property that its project lacks, each in a batch of its own. The
         // run needs Quorate's.
         let drops_mark =
@@ -295,6 +302,23 @@ impl Cut {
         };
         self.fault(self.opened, format!("unterminated {open}: close it with {end}"));
     }
+}
+
+/// A statement that has to be the first of its batch, and follows a semicolon (SQL Server docs,
+/// "Errors 0 to 999", error 111). Some tools send each statement alone, so their files have no GO.
+fn late_definition(code: &str) -> Option<String> {
+    let definition = |statement: &str| {
+        let verbs = ["CREATE OR ALTER", "CREATE", "ALTER"].into_iter();
+        let kinds = ["VIEW", "PROCEDURE", "PROC", "FUNCTION", "TRIGGER"];
+        let all = verbs.flat_map(|verb| kinds.map(|kind| format!("{verb} {kind}")));
+        all.chain(["CREATE SCHEMA".into()]).find(|it| statement.starts_with(&it.replace(' ', "")))
+    };
+    let mut statements = code.split(';').filter(|statement| !statement.is_empty());
+    // What follows a definition is its body.
+    if definition(statements.next()?).is_some() {
+        return None;
+    }
+    statements.filter(|it| it.starts_with("CREATE") || it.starts_with("ALTER")).find_map(definition)
 }
 
 /// Whether these arguments of RAISERROR give state 127 to a mere message, which the driver does not
