@@ -118,6 +118,15 @@ spec:
         spec.stageOf.database gives the group another one's CA, sa password and clients: setting it requires permission to get secrets in this namespace
       reason: Forbidden
     - expression: >-
+        !has(dyn(object.spec).stageOf)
+        || (oldObject == null ? !has(dyn(object.spec).stageOf.expireBackups)
+        : has(dyn(oldObject.spec).stageOf) && dyn(object.spec).stageOf == dyn(oldObject.spec).stageOf)
+        || authorizer.group('').resource('secrets').namespace(request.namespace)
+        .check('get').allowed()
+      message: >-
+        spec.stageOf lets the group read and expire another one's backups: changing it, or setting expireBackups, requires permission to get secrets in this namespace
+      reason: Forbidden
+    - expression: >-
         !has(object.spec.storage.deletionPolicy) || object.spec.storage.deletionPolicy != 'Delete'
         || oldObject != null && has(oldObject.spec.storage.deletionPolicy) && oldObject.spec.storage.deletionPolicy == 'Delete'
         || authorizer.group('').resource('persistentvolumeclaims').namespace(request.namespace)

@@ -134,16 +134,13 @@ fn configuration(group: &Group) -> Vec<(String, Value)> {
     group.pods.configuration.iter().map(|(key, value)| (key.clone(), json!(value))).collect()
 }
 
-/// Preflight compares the password Secrets.
+/// Preflight compares the Secrets.
 fn logins(group: &Group) -> Vec<(String, Value)> {
     let listed = group.logins.iter().filter(|login| login.name.as_str() != backup::LOGIN);
-    let entries = listed.flat_map(|login| {
+    let entries = listed.map(|login| {
         let mut databases = login.databases.clone();
         databases.values_mut().for_each(|roles| roles.sort());
-        let name = &login.name;
-        let secret = login.connection.as_ref();
-        let secret = secret.map(|it| (format!("connectionSecret of {name}"), json!(it.name)));
-        [(name.to_string(), json!(databases))].into_iter().chain(secret)
+        (login.name.to_string(), json!(databases))
     });
     entries.collect()
 }

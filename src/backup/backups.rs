@@ -24,8 +24,8 @@ use std::{
 const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct Backups<'a> {
-    pod: &'a BackupPod,
-    group: &'a GroupName,
+    pub pod: &'a BackupPod,
+    pub group: GroupName,
     /// A partial listing of the store that shows which folders exist. It has the full backups, and
     /// each folder's files up to the first backup manifest.
     outline: Vec<StoredObject>,
@@ -37,11 +37,11 @@ fn folder(name: &str) -> &str {
 }
 
 impl<'a> Backups<'a> {
-    pub async fn open(pod: &'a BackupPod, group: &'a GroupName) -> Result<Self, BackupError> {
+    pub async fn open(pod: &'a BackupPod, group: &GroupName) -> Result<Self, BackupError> {
         pod.retry_for(FIRST_LISTING_TIMEOUT, || Self::list(pod, group)).await
     }
 
-    pub async fn list(pod: &'a BackupPod, group: &'a GroupName) -> Result<Self, BackupError> {
+    pub async fn list(pod: &'a BackupPod, group: &GroupName) -> Result<Self, BackupError> {
         let mut lines = Lines::default();
         let mut known = BTreeSet::<String>::new();
         let wanted = |object: &StoredObject| {
@@ -55,7 +55,7 @@ impl<'a> Backups<'a> {
         };
         let outline = pod.map_store_error(pod.bucket()?.list(group.as_str(), wanted).await)?;
         read_records(pod, group, &mut lines).await?;
-        Ok(Self { pod, group, outline, lines })
+        Ok(Self { pod, group: group.clone(), outline, lines })
     }
 
     /// The backup lines that a restore reads. See [`Lines::history`].
@@ -85,7 +85,14 @@ impl<'a> Backups<'a> {
     /// A partial catalogue of backups that shows which databases have any. It lacks most log
     /// backups, so no restore can be planned from it.
     pub fn outline(&self, history: &History) -> Archive {
-        Archive::new(self.group, &self.outline, history, None)
+        Archive::new(&self.group, &self.outline, history, None)
+    }
+
+    /// The folders of a line's databases, with their paths in the store.
+    pub fn folders_of(&self, line: &str) -> Vec<String> {
+        let folders = catalogues(&self.outline).into_iter().map(|(folder, _)| folder);
+        let own = folders.filter(|folder| folder.split('/').next() == Some(line));
+        own.map(|folder| format!("{}/{folder}", self.group)).collect()
     }
 
     /// The complete catalogue of backups of the database that `source` names.
@@ -109,6 +116,6 @@ impl<'a> Backups<'a> {
                     .map(|it| StoredObject { name: format!("{folder}/{}", it.name), ..it }),
             );
         }
-        Ok(Archive::new(self.group, &objects, history, source.era))
+        Ok(Archive::new(&self.group, &objects, history, source.era))
     }
 }

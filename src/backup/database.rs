@@ -10,7 +10,7 @@
 
 use super::{
     error::{BACKUP_IN_PROGRESS, BackupError},
-    folder::{Folder, new_files},
+    folder::{Folder, delete_all, new_files},
     line::{self, OwnLine},
 };
 use crate::{
@@ -27,11 +27,14 @@ use crate::{
         line::Inventory,
     },
     sql::backup::probe,
-    store,
 };
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::{Notify, Semaphore, watch},
     time::{Instant, sleep, timeout},
@@ -80,6 +83,17 @@ pub(super) struct StreamContext<'a> {
     /// The name of the backup line that the group currently writes to. `None`: not known yet.
     pub line: watch::Sender<Option<String>>,
     pub inventory: Mutex<Option<Inventory>>,
+    /// The databases whose log backups continue those of the previous version.
+    pub continues_predecessor: Mutex<BTreeSet<DatabaseName>>,
+    pub expiry: Mutex<Expiry>,
+}
+
+/// The outcome of deleting the backups of earlier versions.
+#[derive(Clone, Default)]
+pub(super) struct Expiry {
+    /// A message about the last deletion.
+    pub deleted: Option<String>,
+    pub failure: Option<Problem>,
 }
 
 /// The group's backup line, and the probe of the primary that showed the line can be continued.
@@ -210,24 +224,26 @@ impl<'a> DatabaseLoops<'a> {
                     <= observed.primary.uptime
                 && !it.line.unchecked.contains_key(&self.folder.name)
         };
-        let mut line = match checked.as_ref().filter(is_valid) {
-            Some(known) => known.line.clone(),
-            None => {
-                let line =
-                    Box::pin(line::find(self.folder.pod, &observed.primary, &observed.databases))
-                        .await?;
-                self.shared.line.send_if_modified(|name| {
-                    name.replace(line.name.clone()).as_ref() != Some(&line.name)
-                });
-                checked.insert(CheckedLine { line, with: observed.clone() }).line.clone()
-            }
-        };
+        let pod = self.folder.pod;
+        if checked.as_ref().filter(is_valid).is_none() {
+            let line = Box::pin(line::find(pod, &observed.primary, &observed.databases)).await?;
+            *checked = Some(CheckedLine { line, with: observed.clone() });
+        }
+        let Some(CheckedLine { line, .. }) = checked.as_mut() else { return Ok(()) };
+        // This task may have waited with its probe, and must not note an older role.
+        let latest = self.shared.observed.borrow().clone().unwrap_or_else(|| observed.clone());
+        Box::pin(line::write_notes(pod, line, &latest.primary)).await?;
+        self.shared
+            .line
+            .send_if_modified(|name| name.replace(line.name.clone()).as_ref() != Some(&line.name));
+        let is_same = line.name == self.folder.line;
+        let unchecked = line.unchecked.get(&self.folder.name).cloned();
         drop(checked);
-        if line.name != self.folder.line {
+        if !is_same {
             self.shared.wake.notify_one();
             return std::future::pending().await;
         }
-        line.unchecked.remove(&self.folder.name).map_or(Ok(()), Err)
+        unchecked.map_or(Ok(()), Err)
     }
 
     pub fn chain(&self) -> Arc<Chain> {
@@ -412,8 +428,7 @@ impl<'a> DatabaseLoops<'a> {
         }
     }
 
-    /// Deletes the backups that retention no longer needs. Stops at the first error, so that no
-    /// backup file is deleted while its manifest remains.
+    /// Deletes the backups that retention no longer needs.
     async fn delete_expired(&self) -> Result<(), BackupError> {
         let (Folder { pod, name, path, .. }, (observed, _)) =
             (&self.folder, self.next_probe().await);
@@ -428,30 +443,11 @@ impl<'a> DatabaseLoops<'a> {
                 // Retention must still free space, so it falls back to a read-only listing.
                 Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
             };
-        for object in &expired {
-            // Manifests are deleted first, so a backup file here is unused and its Azure lease may
-            // be broken. A lease on a manifest is respected, because SQL Server never leases one.
-            let deleted = match object.ends_with(".json") {
-                true => pod.bucket()?.delete(path, object).await,
-                false => pod.bucket()?.delete_leftover(path, object).await,
-            };
-            match deleted {
-                Err(store::Error::Leased) => {
-                    let message = format!("{path}/{object} is leased. To fix: release the lease");
-                    return Err(BackupError::new(BackupFault::RetentionFailed, message));
-                }
-                Err(error) if error.cause() == BackupFault::StoreRefused => {
-                    let remedy = "give the key delete permission, or raise retentionDays above \
-                                  the bucket's lock period";
-                    return Err(BackupError::new(
-                        BackupFault::RetentionFailed,
-                        format!("the object store {error}. To fix: {remedy}"),
-                    ));
-                }
-                answer => pod.map_store_error(answer)?,
-            }
+        let deleted = delete_all(pod, path, &expired).await;
+        if !expired.is_empty() {
             self.known.lock().listed = None;
         }
+        deleted?;
         if !expired.is_empty() {
             pod.log(format!("retention of {name}: {} objects deleted", expired.len()));
             let newest = expired

@@ -19,6 +19,7 @@ use crate::{
         take,
         url::{MAX_URL_LENGTH, Media, writing_credential},
     },
+    store,
 };
 use std::time::Duration;
 use tokio::time::sleep;
@@ -44,6 +45,39 @@ pub(super) fn new_files(primary: &Primary, kind: BackupKind, stripes: u32) -> Fi
     let mut random = [0; 2];
     let _ = rustls::crypto::ring::default_provider().secure_random.fill(&mut random);
     Files::new(primary.now, kind, primary.epoch, stripes, u16::from_le_bytes(random))
+}
+
+/// Deletes objects of a database's folder in this order. Stops at the first error, so that no backup
+/// file is deleted while its manifest remains.
+pub(super) async fn delete_all(
+    pod: &BackupPod,
+    path: &str,
+    names: &[String],
+) -> Result<(), BackupError> {
+    for object in names {
+        // Manifests are deleted first, so a backup file here is unused and its Azure lease may
+        // be broken. A lease on a manifest is respected, because SQL Server never leases one.
+        let deleted = match object.ends_with(".json") {
+            true => pod.bucket()?.delete(path, object).await,
+            false => pod.bucket()?.delete_leftover(path, object).await,
+        };
+        match deleted {
+            Err(store::Error::Leased) => {
+                let message = format!("{path}/{object} is leased. To fix: release the lease");
+                return Err(BackupError::new(BackupFault::RetentionFailed, message));
+            }
+            Err(error) if error.cause() == BackupFault::StoreRefused => {
+                let remedy = "give the key delete permission, or raise retentionDays above \
+                                  the bucket's lock period";
+                return Err(BackupError::new(
+                    BackupFault::RetentionFailed,
+                    format!("the object store {error}. To fix: {remedy}"),
+                ));
+            }
+            answer => pod.map_store_error(answer)?,
+        }
+    }
+    Ok(())
 }
 
 impl<'a> Folder<'a> {

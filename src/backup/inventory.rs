@@ -2,10 +2,21 @@
 //! backups that belong to `Backup` objects.
 
 use super::{
-    backups::Backups, database::StreamContext, error::BackupError, line::write_record,
+    backups::Backups,
+    database::StreamContext,
+    error::BackupError,
+    line::write_record,
     pod::BackupPod,
+    predecessors::{self, EarlierVersion},
+    switch,
 };
-use crate::{decide::backup::lines::MAX_LINES, model::line::Inventory};
+use crate::{
+    decide::backup::lines::MAX_LINES,
+    model::{
+        GroupName,
+        line::{Inventory, Line},
+    },
+};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -44,6 +55,14 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
     let at = (pod.world.now)();
     let own = shared.checked.lock().await.as_ref().map(|checked| checked.line.clone());
     let mut backups = Backups::list(pod, &pod.order.group).await?;
+    // A lifecycle rule may have deleted a note. Choosing the line again writes it once more.
+    let lacks_note = own.as_ref().is_some_and(|own| {
+        let notes = |line: &Line| (line.retirement, line.predecessor.clone());
+        backups.lines.get(&own.name).map(notes) != own.lines.get(&own.name).map(notes)
+    });
+    if lacks_note {
+        *shared.checked.lock().await = None;
+    }
     if let Some((name, record)) = own.and_then(|own| Some((own.name, own.record?))) {
         match backups.lines.get(&name).and_then(|line| line.record.as_ref()) {
             // The backup line's metadata file was deleted, for example by a lifecycle rule of the
@@ -60,9 +79,27 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
         }
     }
     let lines = backups.lines.newest().into_iter().take(MAX_LINES).cloned().collect();
+    let history = backups.history(None, false).unwrap_or_default();
+    // The key may lack the right to list another group's folder.
+    let earlier = predecessors::list(&backups, &history).await.unwrap_or_else(|error| {
+        pod.log(format!("listing the backups of earlier versions: {error}"));
+        Vec::new()
+    });
+    Box::pin(switch::expire_backups(shared, &backups, &history, &earlier)).await;
     Ok(Inventory {
         at,
         lines,
+        of_predecessors: earlier.iter().flat_map(lines_until_switch).take(MAX_LINES).collect(),
         kept: Some(backups.kept()).filter(|kept| kept.len() <= MAX_REPORTED_BACKUPS),
     })
+}
+
+fn lines_until_switch(version: &EarlierVersion<'_>) -> Vec<(GroupName, Line)> {
+    let limited = |(name, until): &(String, Option<jiff::Timestamp>)| {
+        let line = version.backups.lines.get(name)?;
+        let (first, last) = line.written?;
+        let written = Some((first, until.map_or(last, |until| until.min(last))));
+        Some((version.backups.group.clone(), Line { written, ..line.clone() }))
+    };
+    version.history.iter().filter_map(limited).collect()
 }

@@ -19,7 +19,7 @@ use crate::{
     model::{
         DatabaseName, GroupName,
         backup::{BackupFault, BackupReport},
-        line::{LineRecord, Parent},
+        line::{LineNote, LineRecord, Parent},
     },
     sql::backup::{reports, url},
 };
@@ -47,10 +47,12 @@ pub(super) struct OwnLine {
     /// The databases whose log position could not be compared with their backups in the store, each
     /// with the error. They get no backup until a comparison succeeds.
     pub unchecked: Unchecked,
+    /// The records and notes of all of the group's lines.
+    pub lines: Lines,
 }
 
-/// Reads the metadata file of each of a group's backup lines into `lines`. A line whose file is
-/// unreadable is still added, so that its name is not reused.
+/// Reads the metadata file and the notes of each of a group's backup lines into `lines`. A line
+/// whose file is unreadable is still added, so that its name is not reused.
 pub(super) async fn read_records(
     pod: &BackupPod,
     group: &GroupName,
@@ -59,6 +61,9 @@ pub(super) async fn read_records(
     let bucket = pod.bucket()?;
     let folder = format!("{group}/{RECORDS}");
     for object in pod.map_store_error(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
+        if let Some((line, note)) = LineNote::parse(&object.name) {
+            lines.add_note(line, note);
+        }
         let Some(name) = object.name.strip_suffix(".json") else { continue };
         let is_small = object.bytes <= MAX_RECORD_BYTES;
         let content = if is_small {
@@ -87,23 +92,48 @@ pub(super) async fn write_record(
     pod.map_store_error(pod.bucket()?.put(&folder, &format!("{name}.json"), content).await)
 }
 
+/// Notes in the store whether users have left the group, and which group had them before. That
+/// precedes the next backup, so a line's last backup never lacks the note.
+pub(super) async fn write_notes(
+    pod: &BackupPod,
+    own: &mut OwnLine,
+    primary: &Primary,
+) -> Result<(), BackupError> {
+    let Some(role) = primary.role else { return Ok(()) };
+    let predecessor = pod.order.predecessor.as_ref().map(|it| &it.group);
+    let folder = format!("{}/{RECORDS}", pod.order.group);
+    while let Some(note) = own.lines.missing_note(&own.name, role, predecessor) {
+        let name = note.name(&own.name);
+        pod.map_store_error(pod.bucket()?.put(&folder, &name, Vec::new()).await)?;
+        pod.log(format!("wrote {folder}/{name}"));
+        own.lines.add_note(&own.name, note);
+    }
+    Ok(())
+}
+
 pub(super) async fn find(
     pod: &BackupPod,
     primary: &Primary,
     databases: &Databases,
 ) -> Result<OwnLine, BackupError> {
     let life = &primary.life;
-    let Some(owner) = &pod.order.owner else {
-        return Ok(OwnLine { name: life.clone(), record: None, unchecked: Unchecked::new() });
-    };
     let mut lines = Lines::default();
+    let Some(owner) = &pod.order.owner else {
+        return Ok(OwnLine {
+            name: life.clone(),
+            record: None,
+            unchecked: Unchecked::new(),
+            lines,
+        });
+    };
     read_records(pod, &pod.order.group, &mut lines).await?;
     if let Some(own) = lines
         .own(owner)
         .filter(|own| own.record.as_ref().is_some_and(|record| record.life == *life))
         && let Some(unchecked) = compare(pod, &own.name, primary, databases).await?
     {
-        return Ok(OwnLine { name: own.name.clone(), record: own.record.clone(), unchecked });
+        let name = own.name.clone();
+        return Ok(OwnLine { name, record: own.record.clone(), unchecked, lines });
     }
     let (written, restored) = parent_lines(pod, life).await?;
     let began = (pod.world.now)();
@@ -124,7 +154,8 @@ pub(super) async fn find(
             drop_other_credentials(pod, &name, &lines, life).await;
             write_record(pod, &name, &record).await?;
             pod.log(format!("using backup line {name}"));
-            return Ok(OwnLine { name, record: Some(record), unchecked });
+            lines.add_record(&name, record.clone());
+            return Ok(OwnLine { name, record: Some(record), unchecked, lines });
         }
         record.number = record.number.wrapping_add(u32::from(name != *life));
         record.parent = written.clone().or(Some(Parent { line: life.clone(), at: None }));

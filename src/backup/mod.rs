@@ -22,10 +22,12 @@ mod line;
 mod metrics;
 mod once;
 mod pod;
+mod predecessors;
 mod printed;
 mod replay;
 mod restore;
 mod stream;
+mod switch;
 
 pub use metrics::BackupMetrics;
 pub use pod::World;

@@ -5,6 +5,7 @@ use super::{
     backups::Backups,
     error::BackupError,
     pod::{BackupPod, World},
+    predecessors,
     replay::Replay,
 };
 use crate::{
@@ -13,12 +14,9 @@ use crate::{
         backup::{BackupFault, Obstacle, PodOrder, PodTask, Source, Store},
         line::Owner,
     },
-    sql::backup::{
-        printed::{self},
-        url::url,
-    },
+    sql::backup::printed,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub async fn restore_script(
     store: Store,
@@ -40,6 +38,7 @@ pub async fn restore_script(
         certificates: Vec::new(),
         encrypts_with: None,
         keeps_credential: false,
+        predecessor: None,
     };
     let pod = BackupPod::new(order, world);
     script(&pod, databases).await.map_err(|error| error.obstacle(BackupFault::RestoreFailed))
@@ -51,17 +50,17 @@ async fn script(
 ) -> Result<String, BackupError> {
     let PodOrder { store, group, .. } = &pod.order;
     let backups = Backups::list(pod, group).await?;
-    let missing = |why| {
-        BackupError::new(
-            BackupFault::BackupMissing,
-            format!("in {}, {why}", url(store, group.as_str())),
-        )
-    };
     let mut all = Vec::new();
+    let mut read = BTreeSet::new();
     for (name, source) in databases {
-        let archive = backups.of(source, &backups.history(source.line.as_deref(), false)?).await?;
-        let plan = archive.plan(&source.database, source.moment).map_err(missing)?;
-        all.push(Replay::new(pod, name, source, plan).printed().await?);
+        let of_predecessor = predecessors::with_line(&backups, source.line.as_deref()).await?;
+        let backups = of_predecessor.as_ref().unwrap_or(&backups);
+        let history = backups.history(source.line.as_deref(), false)?;
+        let archive = backups.of(source, &history).await?;
+        let chain = predecessors::find_chain(backups, &history, archive, source).await?;
+        let chain = chain.map_err(|why| BackupError::new(BackupFault::BackupMissing, why))?;
+        read.extend(chain.groups.iter().cloned());
+        all.push(Replay::new(pod, name, source, chain).printed().await?);
     }
-    Ok(printed::script(store, group, &all))
+    Ok(printed::script(store, &Vec::from_iter(read), &all))
 }

@@ -15,11 +15,12 @@ use super::{
 };
 use crate::{
     decide::backup::{
+        archive::Crossing,
         chain::{RestorePlan, RestoreStep},
         receipt::{Header, plain, short},
     },
     model::{
-        DatabaseName,
+        DatabaseName, GroupName, Lsn,
         backup::{
             BackupFault, BackupKind, BackupReport, PodTask, Source, SqlAddress, size_in_words,
         },
@@ -42,10 +43,33 @@ const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
 /// SQL Server's error when the restored log already has a commit later than the STOPAT time.
 const ROLLED_BEYOND: i32 = 4335;
 
+/// A restore chain, and where its backups are.
+pub(super) struct RestoreChain {
+    plan: RestorePlan,
+    folder: String,
+    /// The previous version's folder, and the position at which the backups from there end.
+    earlier: Option<(String, Lsn)>,
+    /// The groups whose folders are read.
+    pub groups: Vec<GroupName>,
+}
+
+impl RestoreChain {
+    pub fn of(group: &GroupName, (folder, plan): (String, RestorePlan)) -> Self {
+        Self { plan, folder, earlier: None, groups: vec![group.clone()] }
+    }
+
+    pub fn across(earlier: &GroupName, later: &GroupName, crossing: Crossing) -> Self {
+        let Crossing { plan, earlier_folder, meeting, folder } = crossing;
+        let groups = vec![earlier.clone(), later.clone()];
+        Self { plan, folder, earlier: Some((earlier_folder, meeting)), groups }
+    }
+}
+
 pub(super) struct Replay<'a> {
     pod: &'a BackupPod,
     pub name: DatabaseName,
     folder: String,
+    earlier: Option<(String, Lsn)>,
     pub plan: RestorePlan,
     /// The requested point in time. `None`: the end of the backups.
     pub requested: Option<Timestamp>,
@@ -65,6 +89,7 @@ impl Clone for Replay<'_> {
         Self {
             name: self.name.clone(),
             folder: self.folder.clone(),
+            earlier: self.earlier.clone(),
             plan: self.plan.clone(),
             moment: Mutex::new(self.plan.moment),
             progress: Mutex::new(self.progress.lock().clone()),
@@ -78,7 +103,7 @@ impl<'a> Replay<'a> {
         pod: &'a BackupPod,
         name: &DatabaseName,
         source: &Source,
-        (folder, plan): (String, RestorePlan),
+        RestoreChain { plan, folder, earlier, .. }: RestoreChain,
     ) -> Self {
         let moment = Mutex::new(plan.moment);
         let progress = Mutex::new("waiting".into());
@@ -90,6 +115,7 @@ impl<'a> Replay<'a> {
             name: name.clone(),
             requested: source.moment,
             folder,
+            earlier,
             plan,
             moment,
             progress,
@@ -122,19 +148,34 @@ impl<'a> Replay<'a> {
         reports::write(&self.name, &report)
     }
 
+    fn folder_of(&self, step: &RestoreStep) -> &str {
+        match &self.earlier {
+            Some((folder, meeting)) if step.receipt.last <= *meeting => folder,
+            _ => &self.folder,
+        }
+    }
+
     fn statement(&self, step: &RestoreStep) -> RestoreStatement<'_> {
         let files = &step.receipt.files;
-        let media = Media::new(&self.pod.order.store, &self.folder, &files.names());
+        let media = Media::new(&self.pod.order.store, self.folder_of(step), &files.names());
         RestoreStatement::new(&self.name, files.kind, media)
     }
 
     fn title(&self, step: &RestoreStep) -> String {
         let files = &step.receipt.files;
-        format!("{} from the {} backup {}/{}", self.name, files.kind, self.folder, files.stem)
+        format!(
+            "{} from the {} backup {}/{}",
+            self.name,
+            files.kind,
+            self.folder_of(step),
+            files.stem
+        )
     }
 
     async fn read_manifest(&self, step: &RestoreStep) -> Result<Vec<u8>, BackupError> {
-        self.pod.map_store_error(self.pod.bucket()?.get(&self.folder, &step.receipt.name()).await)
+        self.pod.map_store_error(
+            self.pod.bucket()?.get(self.folder_of(step), &step.receipt.name()).await,
+        )
     }
 
     async fn header(&self, step: &RestoreStep) -> Result<Header, BackupError> {

@@ -15,12 +15,13 @@ use super::{
     backups::Backups,
     error::BackupError,
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT, supported},
-    replay::Replay,
+    predecessors,
+    replay::{Replay, RestoreChain},
 };
 use crate::{
     decide::backup::{chain::second, lines::History},
     model::{
-        DatabaseName,
+        DatabaseName, GroupName,
         backup::{
             BackupFault, BackupReport, JobOutcome, JobResult, REPORT_INTERVAL, RESTORED, Restore,
             Source, SqlAddress, WAITS,
@@ -37,14 +38,20 @@ use crate::{
 };
 use futures::future::join_all;
 use jiff::Timestamp;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::{Instant, sleep};
 
 /// The databases to restore, each with its restore chain.
 #[derive(Clone)]
 pub(super) struct RestoreWork<'a> {
     pod: &'a BackupPod,
-    credential: String,
+    /// One for the folder of each group that is read.
+    credentials: BTreeSet<String>,
+    /// Whether this restores the group's own last state, from a line that users had left.
+    is_retired: bool,
     /// Set when restoring on a follower twin: the counter in the name of the distributed AG
     /// (`quorate_twin_<n>`) that the restored databases will join.
     link: Option<i64>,
@@ -100,10 +107,9 @@ async fn round(
         true => Box::pin(work.for_cutover(began)).await,
         false => pod.retry(|| work.restore_on_primary()).await.map(|()| work.result(began)),
     };
-    join_all(
-        pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, &work.credential)),
-    )
-    .await;
+    for name in &work.credentials {
+        join_all(pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, name))).await;
+    }
     ended.map(JobOutcome::Done)
 }
 
@@ -113,10 +119,12 @@ impl<'a> RestoreWork<'a> {
         order: &Restore,
         backups: &Backups<'_>,
     ) -> Result<Self, BackupError> {
-        let credential = url::reading_credential(&pod.order.store, &pod.order.group, &order.group);
+        let credential =
+            |read: &GroupName| url::reading_credential(&pod.order.store, &pod.order.group, read);
         let mut work = Self {
             pod,
-            credential,
+            credentials: BTreeSet::from([credential(&order.group)]),
+            is_retired: false,
             link: order.link,
             on_all_replicas: order.on_all_replicas,
             replays: Vec::new(),
@@ -129,24 +137,35 @@ impl<'a> RestoreWork<'a> {
         for (name, sources) in &order.databases {
             let mut source = &Source::latest(name);
             let mut history = History::new();
+            let mut of_predecessor = None;
             for (index, next) in sources.iter().enumerate() {
                 source = next;
+                of_predecessor = predecessors::with_line(backups, source.line.as_deref()).await?;
+                let backups = of_predecessor.as_ref().unwrap_or(backups);
                 history = backups.history(source.line.as_deref(), order.or_create && index == 0)?;
                 if backups.outline(&history).has(&source.database, source.moment) {
                     break;
                 }
             }
+            let backups = of_predecessor.as_ref().unwrap_or(backups);
             let archive = backups.of(source, &history).await?;
             let logs =
                 copies.get(name).and_then(|copy| archive.after(&source.database, copy.redo?));
-            match logs.map_or_else(|| archive.plan(&source.database, source.moment), Ok) {
-                Ok(chain) => work.replays.push(Replay::new(pod, name, source, chain)),
-                Err(why) => {
-                    let place = url::url(&pod.order.store, order.group.as_str());
-                    let era = source.era.map(|era| format!(" for era {era}")).unwrap_or_default();
-                    work.without_chain.push((name.clone(), format!("in {place}{era}, {why}")));
+            let chain = match logs {
+                Some(logs) => Ok(RestoreChain::of(&backups.group, logs)),
+                None => predecessors::find_chain(backups, &history, archive, source).await?,
+            };
+            match chain {
+                Ok(chain) => {
+                    work.credentials.extend(chain.groups.iter().map(credential));
+                    work.replays.push(Replay::new(pod, name, source, chain));
                 }
+                Err(why) => work.without_chain.push((name.clone(), why)),
             }
+            let newest = history.first().and_then(|(line, _)| backups.lines.get(line));
+            work.is_retired |= backups.group == pod.order.group
+                && source.moment.is_none()
+                && newest.is_some_and(|line| line.retired().is_some());
         }
         Ok(work)
     }
@@ -163,6 +182,7 @@ impl<'a> RestoreWork<'a> {
             bytes,
             seconds: began.elapsed().as_secs(),
             line,
+            retired: self.is_retired,
             ..JobResult::default()
         }
     }
@@ -315,7 +335,9 @@ impl<'a> RestoreWork<'a> {
         unfinished: &[(&Replay<'a>, usize)],
     ) -> Result<(), BackupError> {
         supported(&self.pod.order.store, site.major)?;
-        self.pod.set_credential(at, &self.credential).await?;
+        for credential in &self.credentials {
+            self.pod.set_credential(at, credential).await?;
+        }
         let mut needed = 0;
         for (replay, _) in unfinished {
             let bytes = replay.preflight(at, site).await?;

@@ -13,6 +13,7 @@ use super::{
     inventory,
     metrics::Figures,
     pod::BackupPod,
+    switch,
 };
 use crate::{
     decide::backup::{
@@ -77,6 +78,8 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> Infallible {
         checked: Default::default(),
         line: watch::Sender::new(None),
         inventory: Default::default(),
+        continues_predecessor: Default::default(),
+        expiry: Default::default(),
     };
     let (start, started) = mpsc::unbounded();
     let stream = BackupLoop {
@@ -89,7 +92,9 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> Infallible {
     };
     pod.world.metrics.set(&pod.order.group, Figures::default());
     let databases = started.for_each_concurrent(None, std::convert::identity).boxed();
-    futures::future::join3(stream.run(), databases, inventory::run(pod, &shared).boxed()).await.0
+    let inventory = inventory::run(pod, &shared).boxed();
+    let crossings = switch::find_crossings(pod, &shared).boxed();
+    futures::future::join4(stream.run(), databases, inventory, crossings).await.0
 }
 
 impl BackupLoop<'_> {
@@ -219,6 +224,7 @@ impl BackupLoop<'_> {
     fn report(&mut self, observed: &PrimaryProbe, all: bool) -> String {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         let mut inventory = self.shared.inventory.lock().clone();
+        let mut of_predecessors = self.shared.expiry.lock().clone();
         let mut expiry =
             self.pod.key_problem().filter(|it| it.cause == BackupFault::StoreKeyExpires);
         for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values())
@@ -261,7 +267,13 @@ impl BackupLoop<'_> {
                 own_now: (self.pod.world.now)(),
             };
             let deleted = known.deleted.clone().or_else(|| running.report.deleted.clone());
+            // Each message begins with its time.
+            let deleted = deleted.max(of_predecessors.deleted.take());
             let mut report = Coverage { line, inventory, deleted, ..situation.coverage() };
+            report.continues_predecessor = report.to.is_none()
+                && known.failures.log.is_none()
+                && self.shared.continues_predecessor.lock().contains(name);
+            report.warnings.extend(of_predecessors.failure.take());
             report.warnings.extend(expiry.take());
             for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
                 self.pod.log(&new.message);

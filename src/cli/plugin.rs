@@ -181,9 +181,12 @@ pub enum PluginCommand {
     Retire {
         /// The name of the database, or the AvailabilityGroup that is online
         group: String,
-        /// Delete it, with its volumes; its backups stay
+        /// Delete it, with its volumes
         #[arg(long)]
         delete: bool,
+        /// Have the backups of earlier versions deleted once they are older than the retention
+        #[arg(long)]
+        expire_backups: bool,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -335,8 +338,11 @@ impl PluginCommand {
             Self::Retry { upgrade, cluster } => {
                 paragraph(cluster.with(|session| upgrade::retry(session, &upgrade)))
             }
-            Self::Retire { group, delete, cluster } => {
+            Self::Retire { group, delete, expire_backups, cluster } => {
                 cluster.with_group(&group, Reads, async |session, name| {
+                    if expire_backups {
+                        retire::expire_backups(&session, name).await?;
+                    }
                     retire::retire(session, name, delete).await
                 })
             }

@@ -96,6 +96,7 @@ pub async fn print_upgrade(
     let present = production.spec.stage_of.as_ref().and_then(|it| it.database.clone());
     let database = wanted.database.clone().or(present.clone()).unwrap_or(wanted.group.clone());
     let database = Some(database).filter(|_| !wanted.no_database);
+    let name_moves = database.as_ref() == Some(present.as_ref().unwrap_or(&wanted.group));
     if let Some(present) = present.filter(|it| Some(it) != database.as_ref()) {
         return Err(format!(
             "clients reach {} as {present}, and would stay on the old version; omit --database \
@@ -107,6 +108,14 @@ pub async fn print_upgrade(
         &next(&wanted.group),
         stage_spec(&production, database.clone(), &next)?,
     );
+    let mut own_secrets = Vec::new();
+    // A Secret that moves with the users would lead the old application to the new schema.
+    if wanted.old_endpoint.is_some() && !name_moves {
+        for secret in stage.spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
+            *secret = next(secret);
+            own_secrets.push(secret.clone());
+        }
+    }
     stage.metadata.namespace = production.namespace();
     stage.metadata.labels =
         production.labels().get(PROTECTION).map(|it| [(PROTECTION.into(), it.clone())].into());
@@ -144,6 +153,13 @@ pub async fn print_upgrade(
         notes.push(format!(
             "If {old} connects by spec.traffic.database, it can write into the new schema after \
              the switch."
+        ));
+    }
+    if !own_secrets.is_empty() {
+        notes.push(format!(
+            "Give the new application Secret {}. The old one keeps its own, and stays on {}.",
+            own_secrets.join(", "),
+            wanted.group
         ));
     }
     notes.extend(to_do(&production, &group));
@@ -212,7 +228,7 @@ fn stage_spec(
     let copy = fields::copy(production, CopyPurpose::Stage, &next(&name));
     let mut spec: AvailabilityGroupSpec =
         serde_json::from_value(copy).map_err(|error| error.to_string())?;
-    spec.stage_of = Some(StageOf { group: name.clone(), database });
+    spec.stage_of = Some(StageOf { group: name.clone(), database, expire_backups: None });
     // After the switch, reverting its commit would otherwise delete the only copy of new writes.
     spec.storage.deletion_policy = spec.storage.deletion_policy.map(|_| DeletionPolicy::Retain);
     spec.restore_from = spec.backup.as_ref().map(|_| RestoreFrom {

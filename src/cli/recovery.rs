@@ -125,7 +125,8 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
     let backup = backup.ok_or_else(|| {
         format!("the bucket of {name} has not been listed yet; see condition Recoverable")
     })?;
-    let mut rows = vec![["LINE", "NAMESPACE", "FROM", "TO", "PARENT"].map(String::from)];
+    let mut rows = vec![["LINE", "NAMESPACE", "FROM", "TO", "PARENT", "GROUP"].map(String::from)];
+    let has_predecessors = backup.lines.iter().any(|line| line.group.is_some());
     for line in backup.lines {
         let text = |time: Option<Time>| time.map(|time| time.0.to_string());
         let (from, to) = match backup.line.as_ref() == Some(&line.name) {
@@ -133,13 +134,21 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
             false => (text(line.from), text(line.to)),
         };
         rows.push(
-            [Some(line.name), line.namespace, from, to, line.parent]
-                .map(|cell| cell.unwrap_or_else(|| "-".into())),
+            [
+                Some(line.name),
+                line.namespace,
+                from,
+                to,
+                line.parent,
+                line.group.or(Some(name.into())),
+            ]
+            .map(|cell| cell.unwrap_or_else(|| "-".into())),
         );
     }
     let width = rows.iter().map(|[_, namespace, ..]| namespace.len()).max().unwrap_or_default();
-    let row = |[line, namespace, from, to, parent]: [String; 5]| {
-        format!("{line:<8}  {namespace:<width$}  {from:<20}  {to:<20}  {parent}\n")
+    let row = |[line, namespace, from, to, parent, group]: [String; 6]| {
+        let last = if has_predecessors { format!("{parent:<8}  {group}") } else { parent };
+        format!("{line:<8}  {namespace:<width$}  {from:<20}  {to:<20}  {last}\n")
     };
     Ok(rows.into_iter().map(row).collect())
 }

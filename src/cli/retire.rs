@@ -6,7 +6,12 @@
 //! order in which they are listed: the upgrade, the group, and then what a deleted group leaves.
 
 use super::{
-    KubeSession, change::applied_by, names, screen::wrapped, session::in_words, status::condition,
+    KubeSession,
+    change::{applied_by, change},
+    names,
+    screen::wrapped,
+    session::in_words,
+    status::condition,
 };
 use crate::{
     api::{
@@ -91,7 +96,7 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
     }
     leftovers.extend(labelled);
     if leftovers.is_empty() {
-        return Ok(format!("nothing is left of {old} in the cluster\n"));
+        return Ok(format!("nothing is left of {old} in the cluster\n{}", about_backups(&online)));
     }
     if deletes {
         delete(&session, &leftovers).await?;
@@ -103,13 +108,51 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
     }
     if !deletes {
         let namespace = &session.namespace;
+        let database = database_name(&online);
         let how = format!(
-            "Deleting them ends the way back to {old}, and keeps its backups. To do that: kubectl \
-             quorate retire {name} -n {namespace} --delete"
+            "Deleting them ends the way back to {old}. To do that: kubectl quorate retire \
+             {database} -n {namespace} --delete"
         );
         out += &wrapped("", &how);
     }
-    Ok(out)
+    Ok(out + &about_backups(&online))
+}
+
+/// Has the backups of earlier versions deleted once they are older than the retention. `name` is
+/// the group that is online.
+pub async fn expire_backups(session: &KubeSession, name: &str) -> Result<(), String> {
+    let online: AvailabilityGroup = session.find(name).await?;
+    if online.spec.backup.is_none() || online.spec.stage_of.is_none() || !online.is_online() {
+        return Err(format!(
+            "nothing was changed: only a group that has the users, spec.stageOf and spec.backup \
+             deletes the backups of earlier versions, and {name} is none"
+        ));
+    }
+    change(session, &online, json!({ "stageOf": { "expireBackups": true } })).await.map(drop)
+}
+
+/// The name that people know.
+fn database_name(online: &AvailabilityGroup) -> String {
+    let name = online.spec.stage_of.as_ref().and_then(|it| it.database.clone());
+    name.unwrap_or_else(|| online.name_any())
+}
+
+fn about_backups(online: &AvailabilityGroup) -> String {
+    let expire = online.spec.stage_of.as_ref().is_some_and(|it| it.expire_backups == Some(true));
+    let text = match &online.spec.backup {
+        None => return String::new(),
+        Some(_) if expire => {
+            "The backups of earlier versions are deleted once they are older than the retention."
+                .into()
+        }
+        Some(_) => format!(
+            "The backups of earlier versions stay for ever. To have them deleted after the \
+             retention: kubectl quorate retire {} -n {} --expire-backups",
+            database_name(online),
+            online.namespace().unwrap_or_default()
+        ),
+    };
+    wrapped("", &text)
 }
 
 fn predecessor(group: &AvailabilityGroup) -> Option<&str> {

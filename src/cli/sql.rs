@@ -89,6 +89,12 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
         });
     }
     // The trigger that keeps writers out lets this login in.
+    if status.election.as_ref().and_then(|it| it.role).is_some_and(|role| role.replaced) {
+        return Err(format!(
+            "writes to the primary of {name} may be lost, because its users are on another \
+             version. To read, add --read"
+        ));
+    }
     if let Some(upgrade) = status
         .upgrade
         .filter(|upgrade| upgrade.fence.as_ref().is_some_and(FenceStatus::keeps_writers_out))

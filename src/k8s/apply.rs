@@ -133,7 +133,12 @@ impl Kube {
 
     /// Gives a Service of a `spec.traffic.database` to the group of `wanted`, by this merge patch.
     /// It is created if it is missing. Only the group `from` may have had it.
-    pub async fn hand_over(&self, wanted: &Value, patch: Value, from: &str) -> Result<(), Error> {
+    pub async fn hand_over(
+        &self,
+        wanted: &Value,
+        mut patch: Value,
+        from: &str,
+    ) -> Result<(), Error> {
         let object = self.of_manifest(wanted);
         if object.json().await?.is_none() {
             let labels = patch.pointer(SELECTOR).and_then(Value::as_object).into_iter().flatten();
@@ -145,6 +150,8 @@ impl Kube {
         let Some(live) = object.json().await? else { return Ok(()) };
         if text(&live, GROUP) != Some(from) {
             ours(wanted, &live, &object.what)?;
+        } else if let Some(fields) = patch.get_mut("metadata").and_then(Value::as_object_mut) {
+            fields.insert("annotations".into(), json!({ metadata::PREVIOUS_GROUP: from }));
         }
         object.merge(&unless_changed(patch, &live)).await
     }

@@ -22,8 +22,8 @@ pub enum Error {
     NameTaken(String),
     /// A Service of a `spec.traffic.database` belongs to the group in the second field.
     #[error(
-        "{0} leads clients to AvailabilityGroup {1}; if they belong on this group, delete that \
-         Service"
+        "{0} leads clients to AvailabilityGroup {1}; if they belong on this group, save what \
+         only {1} has, and delete that group with what it leaves behind"
     )]
     OwnedBy(String, String),
     /// The claims were made for another spec.

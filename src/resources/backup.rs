@@ -18,7 +18,7 @@ use crate::model::{
     Group, Mode, ReplicaName,
     backup::{
         ImportOrder, KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, OWN_STORE_FOLDER, PodOrder, PodTask,
-        STORE_FOLDER, SqlAddress, Store,
+        PredecessorOrder, STORE_FOLDER, SqlAddress, Store,
     },
     backup_spec::{Backup, Job, JobKind, login_secret},
     group::PodSettings,
@@ -182,6 +182,11 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
             .backup
             .as_ref()
             .is_some_and(|backup| backup.store.shares_credential_with(store)),
+        predecessor: group
+            .stage_of
+            .as_ref()
+            .filter(|_| matches!(task, PodTask::Stream(_)))
+            .map(|it| PredecessorOrder { group: it.group.clone(), expires: it.expires_backups }),
     };
     (order, secret_volume("passwords", &secret, &keys))
 }

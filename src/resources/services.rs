@@ -59,7 +59,8 @@ fn pod_label(pod: Option<&ReplicaName>) -> (&'static str, &str) {
     (POD_NAME, pod.map_or(NOBODY, ReplicaName::as_str))
 }
 
-/// All Services. `-rw` and `-primary` have no selector here, because [`route`] sets it.
+/// All Services of the group's own name. `-rw` and `-primary` have no selector here, because
+/// [`route`] sets it.
 pub fn services(group: &Group) -> Vec<Value> {
     let name = group.name.as_str();
     let service = |name: String| object(group, "v1", "Service", &name, true);

@@ -4,9 +4,11 @@
 mod both_versions;
 mod commands;
 mod differences;
+mod disasters;
 mod discard;
 mod faults;
 pub mod geo;
+mod history;
 mod logins;
 mod own_commits;
 mod placement;
@@ -112,7 +114,7 @@ async fn users_are_led_to_the_new_version_with_every_row_that_was_acknowledged()
     stage.until("read-only", seconds(180), |stage| stage.condition("Ready") == told).await;
     stage.pass(seconds(30)).await;
     stage.check(
-        stage.message("Ready").contains("DROP TRIGGER [quorate_fence]"),
+        stage.message("Ready").contains("set spec.serverObjects.reinstate to"),
         &stage.message("Ready"),
     );
     refuses_writers(&stage).await;

@@ -273,7 +273,9 @@ fn stage_of(
         names::of_group(validator, field, name)
     };
     let database = wanted.database.as_ref().and_then(|name| other("spec.stageOf.database", name));
-    Some(Box::new(StageOf { group: other("spec.stageOf.group", &wanted.group)?, database }))
+    let group = other("spec.stageOf.group", &wanted.group)?;
+    let expires_backups = wanted.expire_backups.unwrap_or_default();
+    Some(Box::new(StageOf { group, database, expires_backups }))
 }
 
 fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover {

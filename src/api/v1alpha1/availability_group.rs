@@ -376,6 +376,9 @@ pub struct StageOf {
     /// `spec.services` then applies to them. Cannot be changed or removed. Default: none.
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub database: Option<String>,
+    /// After the switch, delete the backups of earlier versions in this group's store once they are
+    /// older than `spec.backup.retentionDays`. Default: false, which keeps them for ever.
+    pub expire_backups: Option<bool>,
 }
 
 /// A database of the group.

@@ -197,9 +197,14 @@ pub struct DatabaseRestore {
 pub struct GroupBackupStatus {
     /// The current backup line.
     pub line: Option<String>,
-    /// The ten most recently written backup lines in the group's folder. Up to an hour old.
+    /// The ten most recently written backup lines in the group's folder, and ten of the groups that
+    /// had the users before it. Up to an hour old.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<LineStatus>,
+    /// True while the group lacks its first full backup after an upgrade, and its log backups
+    /// continue those of the previous version, so that new writes can be restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continues_predecessor: bool,
     /// What retention last deleted, and why.
     pub last_deletion: Option<String>,
     /// Earliest point in time to which all databases can be restored from the current line.
@@ -224,6 +229,8 @@ pub struct GroupBackupStatus {
 pub struct LineStatus {
     /// Line name, for `restoreFrom.line`.
     pub name: String,
+    /// The earlier version that wrote the line. Absent for a line of this group's name.
+    pub group: Option<String>,
     /// Namespace of the group that wrote the line, if recorded.
     pub namespace: Option<String>,
     /// Time of the line's first backup. Absent for the group's own line.

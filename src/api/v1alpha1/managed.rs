@@ -23,8 +23,9 @@ pub struct ServerObjects {
     /// With Synchronize, Agent jobs made on the primary are copied to every replica, and enabled
     /// only where clients can write. Needs `sqlagent.enabled`. Default: Ignore.
     pub agent_jobs: Option<Synchronization>,
-    /// Makes a group of role Retired or Clone production, so that its Agent jobs run. Copy
-    /// `status.election.role.since`; any other value has no effect.
+    /// Makes a group of role Retired or Clone production: its Agent jobs run, and the fence of an
+    /// upgrade that no longer exists opens. Copy `status.election.role.since`; any other value has
+    /// no effect.
     pub reinstate: Option<i64>,
     /// Objects that each instance keeps for itself.
     pub exclude: Option<Excluded>,

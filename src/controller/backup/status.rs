@@ -245,6 +245,8 @@ fn reported(
     GroupBackupStatus {
         line: all.values().find_map(|report| report.line.as_deref()).map(short),
         lines: lines(all).unwrap_or_else(|| before.lines.clone()),
+        continues_predecessor: all.values().any(|it| it.continues_predecessor)
+            && all.values().all(|it| it.continues_predecessor || it.problem.is_none()),
         last_deletion: deleted.max(before.last_deletion.clone()),
         recoverable_from: from.and_then(|from| from.into_iter().max()).map(next_time),
         holes,
@@ -260,13 +262,16 @@ fn short(name: &str) -> String {
 
 fn lines(all: &BTreeMap<&DatabaseName, &Coverage>) -> Option<Vec<LineStatus>> {
     let (own, inventory) = recoverable::inventory(all)?;
-    let mut lines: Vec<_> = inventory.lines.iter().take(MAX_LINES).collect();
-    lines.sort_by_key(|line| line.began());
-    let lines = lines.into_iter().map(|line| {
+    let earlier = inventory.of_predecessors.iter().map(|(group, line)| (Some(group), line));
+    let of_group = inventory.lines.iter().map(|line| (None, line));
+    let mut lines: Vec<_> = earlier.take(MAX_LINES).chain(of_group.take(MAX_LINES)).collect();
+    lines.sort_by_key(|(_, line)| line.began());
+    let lines = lines.into_iter().map(|(group, line)| {
         // These times of the own line would change the status each hour.
         let (from, to) = line.written.filter(|_| line.name != *own).unzip();
         LineStatus {
             name: short(&line.name),
+            group: group.map(ToString::to_string),
             namespace: line.namespace().map(short),
             from: from.map(time),
             to: to.map(time),

@@ -12,7 +12,7 @@ use crate::{
         runtime::background::{Background, QUERY_WAIT_TIMEOUT},
         shared::Shared,
     },
-    decide::desired,
+    decide::{desired, versions},
     k8s::{Error, Kube},
     model::{
         Group, GroupName, GroupRole, Login, LoginName,
@@ -26,7 +26,7 @@ use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, LazyLock},
 };
 
@@ -74,7 +74,12 @@ impl Reader for ConnectionSecrets {
         let stored = observation.primary().and_then(|it| it.stored.passwords.as_deref());
         let accepted: BTreeSet<_> =
             up_to_date(&access.version, stored).into_iter().filter_map(login_of).collect();
-        let has_users = has_users(object);
+        let is_restoring_stage =
+            group.stage_of.is_some() && observation.running_cutover().is_some();
+        let has_users =
+            has_users(object) && !versions::withholds_services(observation) && !is_restoring_stage;
+        let is_stage = desired::awaits_upgrade(observation)
+            || object.status.as_ref().is_some_and(|it| it.role == Some(GroupRole::Stage));
         let inputs =
             (group.generation, &access.version, &services, &authorities, &accepted, has_users);
         let inputs = hash(&format!("{inputs:?}"));
@@ -92,6 +97,7 @@ impl Reader for ConnectionSecrets {
                 authorities,
                 accepted,
                 has_users,
+                is_stage,
                 former: unused,
             })
         });
@@ -168,6 +174,10 @@ struct GroupBeside {
     has_users: bool,
     /// The Secrets that the other group's logins name.
     secrets: Vec<String>,
+    /// Those of them that are connection Secrets.
+    connections: Vec<String>,
+    /// The connection Secrets in which its generated passwords are, by login.
+    generated: BTreeMap<String, String>,
 }
 
 fn groups_beside(shared: &Shared, group: &Group) -> Vec<GroupBeside> {
@@ -181,7 +191,14 @@ fn groups_beside(shared: &Shared, group: &Group) -> Vec<GroupBeside> {
                 .map(|it| it.name.clone())
                 .chain(login.connection_secret.clone())
         });
+        let logins = object.iter().flat_map(|it| &it.spec.logins);
+        let connections = logins.clone().filter_map(|login| login.connection_secret.clone());
+        let generated = logins.filter(|login| login.password_secret.is_none());
         GroupBeside {
+            connections: connections.collect(),
+            generated: generated
+                .filter_map(|login| Some((login.name.clone(), login.connection_secret.clone()?)))
+                .collect(),
             name: guarded.name_any(),
             has_users: object.is_none_or(has_users),
             secrets: secrets.collect(),
@@ -200,6 +217,8 @@ pub struct SecretWriter {
     /// The logins whose current password, as given in `access`, is already set on the primary.
     accepted: BTreeSet<LoginName>,
     has_users: bool,
+    /// Whether the group waits for the switch of an upgrade.
+    is_stage: bool,
     /// The connection Secrets that have left the spec.
     former: BTreeSet<String>,
 }
@@ -219,6 +238,9 @@ impl SecretWriter {
 
     async fn is_current(&self, login: &Login, secret: &ConnectionSecret) -> Result<bool, Error> {
         let live = self.kube.get::<Secret>(&self.group.namespace, &secret.name).await?;
+        if self.password_to_follow(login, secret, live.as_ref()).await?.is_some() {
+            return Ok(false);
+        }
         // "new" is a placeholder password. It is used only for a Secret that has no password, and
         // such a Secret is outdated in any case.
         let Some(wanted) = self.wanted(login, secret, live.as_ref(), "new")? else {
@@ -237,17 +259,47 @@ impl SecretWriter {
         let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
         let former = if live.is_none() { self.former_secret(login).await? } else { None };
         let password = former.as_ref().and_then(connection::password_in_strings);
-        let database = self.database(login, secret, former.as_ref());
+        let database = self.database(login, secret, live.as_ref().or(former.as_ref()));
         let secret = &ConnectionSecret { database, ..secret.clone() };
-        match self.wanted(
-            login,
-            secret,
-            live.as_ref(),
-            password.as_deref().unwrap_or(new_password),
-        )? {
-            Some(wanted) => self.kube.apply_over(&wanted, live.as_ref()).await,
-            None => Ok(()),
+        let password = password.as_deref().unwrap_or(new_password);
+        let Some(mut wanted) = self.wanted(login, secret, live.as_ref(), password)? else {
+            return Ok(());
+        };
+        if let Some(password) = self.password_to_follow(login, secret, live.as_ref()).await? {
+            wanted = self.content(login, secret, &password);
         }
+        self.kube.apply_over(&wanted, live.as_ref()).await
+    }
+
+    /// The generated password that this login has on production, if this group is a stage whose
+    /// own connection Secret has another one. Clients that move with the name keep their password.
+    async fn password_to_follow(
+        &self,
+        login: &Login,
+        secret: &ConnectionSecret,
+        live: Option<&Secret>,
+    ) -> Result<Option<String>, Error> {
+        let stage_of = self.group.stage_of.as_ref().filter(|_| self.is_stage);
+        let production = stage_of
+            .and_then(|stage_of| self.groups.iter().find(|it| it.name == stage_of.group.as_str()));
+        let name = production.and_then(|it| it.generated.get(login.name.as_str()));
+        let is_own = login.password_secret.0 == secret.name;
+        let Some(name) = name.filter(|name| is_own && **name != secret.name) else {
+            return Ok(None);
+        };
+        let its = self.kube.get::<Secret>(&self.group.namespace, name).await?;
+        let password = its.as_ref().and_then(connection::password_in_strings);
+        Ok(password.filter(|it| live.and_then(|live| text_of(live, PASSWORD)) != Some(it)))
+    }
+
+    /// A group that only holds the Services of a new name until its upgrade switches puts that name
+    /// into the Secrets that move with the users, and into no other.
+    fn content(&self, login: &Login, secret: &ConnectionSecret, password: &str) -> Value {
+        let moves = self.group.database_name().is_some()
+            || self.groups.iter().any(|other| other.connections.contains(&secret.name));
+        let services = if moves { &self.services } else { &self.group.name };
+        let login = (&login.name, secret);
+        connection::secret(&self.group, services, login, password, &self.authorities)
     }
 
     /// The connection Secret that this login had under another name.
@@ -302,10 +354,7 @@ impl SecretWriter {
         let present = present.filter(|it| !it.is_empty());
         let given = self.access.logins.get(&login.name).map(|it| it.reveal());
         let is_accepted = self.accepted.contains(&login.name);
-        let with = |password: &str| {
-            let login = (&login.name, secret);
-            connection::secret(&self.group, &self.services, login, password, &self.authorities)
-        };
+        let with = |password: &str| self.content(login, secret, password);
         // The Secret keeps the old password until the primary has accepted the new one, because SQL
         // Server may refuse the new password.
         if login.password_secret.0 != secret.name {

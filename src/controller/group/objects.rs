@@ -4,22 +4,22 @@
 //! StatefulSets, so that no pod starts before what it needs exists. Volume claims and the backup
 //! pod come last, because nothing else depends on them.
 
-use super::{certificates, rollout, volumes};
+use super::{certificates, client_services, rollout, volumes};
 use crate::{
     controller::{
         runtime::keys::{Keys, Random},
         shared::Shared,
     },
-    decide::{Observation, backup::recoverable::paused, desired, role},
+    decide::{Observation, backup::recoverable::paused, desired, versions},
     k8s::{Error, Kube, text, with_selector},
-    model::{Group, GroupRole, ReplicaName, claim, name::hash},
+    model::{Group, ReplicaName, claim, name::hash},
     resources,
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Messages about problems that do not stop the other Kubernetes objects from being applied: a
-/// refused volume claim, Service or backup pod, and a volume claim that does not exist yet.
+/// refused volume claim or backup pod, and a volume claim that does not exist yet.
 #[derive(Debug, Default)]
 pub struct Volumes {
     pub refused: Option<String>,
@@ -42,8 +42,11 @@ pub async fn apply(
 ) -> Result<Volumes, Error> {
     let group = &*desired::for_objects(observation);
     let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
+    let for_clients = client_services::wanted(observation, group);
     if group.failover_only {
-        for service in resources::services(group) {
+        let is_withheld =
+            |it: &Value| for_clients.contains(it) && versions::withholds_services(observation);
+        for service in resources::services(group).into_iter().filter(|it| !is_withheld(it)) {
             let selector = resources::first_selector(group, &service);
             kube.create_if_absent(&with_selector(service, Some(&selector))).await?;
         }
@@ -64,26 +67,13 @@ pub async fn apply(
         other => other,
     };
     go_on(kube.create_if_absent(&operator_secret).await)?;
-    // A staged upgrade may have transferred the client Services from this group to the other one
-    // (production or stage). A Service with another owner is then no error.
-    let may_be_given = observation.upgrade.is_some() || role::of(observation) == GroupRole::Retired;
-    // If the group's status was lost, only the state stored on the instances shows whether an
-    // upgrade has moved the Services. So a group with existing volumes starts its pods even if
-    // another group owns one of its Services.
-    let has_volumes = observation.claims.as_ref().is_some_and(|claims| {
-        claim::all(group).iter().any(|claim| claims.contains_key(&claim.name))
-    });
-    let awaits_role = has_volumes && !observation.has_served();
-    let mut refused = Vec::new();
+    go_on(client_services::take_name(kube, observation, group).await)?;
     for service in services(observation, group) {
-        let selector = resources::first_selector(group, &service);
-        match kube.apply_service(&service, &selector, undone).await {
-            Err(Error::OwnedBy(..)) if may_be_given => {}
-            Err(Error::OwnedBy(what, owner)) if awaits_role => refused.push(format!(
-                "{what} belongs to {owner}; the instances will show whether an upgrade has moved it"
-            )),
-            outcome => go_on(outcome)?,
-        }
+        go_on(if for_clients.contains(&service) {
+            client_services::apply(kube, observation, group, &service, undone).await
+        } else {
+            kube.apply_service(&service, &resources::first_selector(group, &service), undone).await
+        })?;
     }
     go_on(kube.apply_over_edits(&resources::disruption_budget(group), undone).await)?;
     go_on(pods(kube, observation, random, keys, undone).await)?;
@@ -92,17 +82,16 @@ pub async fn apply(
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
     let mut volumes = Volumes::default();
-    let mut refused_claims = Vec::new();
+    let mut refused = Vec::new();
     for claim in claim::all(group) {
         match kube.set_class(&group.namespace, &claim).await {
             // Further volume claims are usually refused for the same reason, so only the first
             // reason is quoted.
-            Err(Error::Refused(why)) if refused_claims.is_empty() => refused_claims.push(why),
-            Err(Error::Refused(_)) => refused_claims.push(format!("{} as well", claim.name)),
+            Err(Error::Refused(why)) if refused.is_empty() => refused.push(why),
+            Err(Error::Refused(_)) => refused.push(format!("{} as well", claim.name)),
             other => volumes.missing = other?.or(volumes.missing),
         }
     }
-    refused.extend(refused_claims);
     refused.extend(
         backup_pod(kube, observation, random, undone).await.err().map(|error| error.to_string()),
     );
@@ -231,7 +220,13 @@ pub fn fingerprint(observation: &Observation) -> String {
     let members: Value = observation.replicas.keys().map(ReplicaName::as_str).collect();
     let backups = group.backups.backup.as_ref().map(|_| paused(observation).is_none());
     let authorities = hash(&format!("{:?}", group.pods.store_authorities));
-    let traffic_name = desired::traffic_name(observation);
+    let traffic_name = (
+        desired::traffic_name(observation),
+        observation.routed.is_handed_over,
+        versions::name_to_take(observation),
+        // Another group that has the name is an error only for one that has users.
+        versions::keeps_name(observation) && !observation.other_versions.is_empty(),
+    );
     let annotations = hash(&format!("{:?}", group.pods.read_write.annotations));
     format!(
         "{}/{}/{members}/{former}/{backups:?}/{authorities}/{annotations}/{traffic_name:?}",

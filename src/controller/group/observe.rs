@@ -19,10 +19,11 @@ use crate::{
             wakeups::Key,
         },
         shared::{Shared, UNREAD, condition_of},
-        watch::{objects::age_seconds, snapshot::Snapshot},
+        watch::{self, objects::age_seconds, snapshot::Snapshot},
     },
     decide::{
         Observation, Reason, clone::forget_original, managed, observation::Request, reason::Effect,
+        versions,
     },
     k8s,
     model::{Group, ReplicaName, condition::ConditionType},
@@ -63,6 +64,10 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     let mut observed = Observed { observation, object, instances, snapshot };
     run_readers(shared, &mut observed, state).await;
     let observation = &mut observed.observation;
+    if observed.snapshot.read_write.is_none() && versions::withholds_services(observation) {
+        observed.snapshot.is_handed_over = true;
+        observation.routed = observed.snapshot.routed();
+    }
     add_history(observation, state);
     let wants_restart = rollout::wants_restart(observation, state.requeue.reason());
     observation.update.crowded = !shared.update_limit.admits(key, wants_restart);
@@ -195,6 +200,7 @@ fn first_facts(
         created: object.creation_timestamp().map(|it| it.0),
         record: stored::record_of(object),
         upgrade: stored::upgrade_of(object),
+        other_versions: watch::versions::others(&shared.stores, group),
         hibernation: status.and_then(|status| status.hibernation.clone()),
         known_databases: stored::known_databases(object),
         database_ids: stored::database_ids(object),

@@ -245,7 +245,7 @@ impl KubeWriter {
         if twin::is_involved(observation) || observation.routed.twin_differs {
             others.push(self.kube.apply_to_existing(&twin, manager::ROUTE).await.map(drop));
         }
-        if !own? {
+        if !own? && !observation.routed.is_handed_over {
             let service = resources::read_write_service(group);
             return Err(Error::Retry(format!("Service {service} does not exist yet")));
         }

@@ -35,9 +35,13 @@ impl Reader for UpgradeCheck {
 
     async fn read(&mut self, ReadContext { observation, shared, object, .. }: ReadContext<'_>) {
         let Some(upgrade) = &observation.upgrade else { return };
-        // A fence in state `Kept` stays even without its upgrade.
+        // A fence in state `Kept` stays even without its upgrade, for weeks. So the API server is
+        // asked only once the watch has lost the upgrade.
+        let watched = shared.stores.upgrade(&(upgrade.namespace.clone(), upgrade.name.clone()));
+        let is_known = watched.is_some_and(|it| it.metadata.uid.as_ref() == Some(&upgrade.uid))
+            || self.gone.as_ref() == Some(&upgrade.uid);
         let stays = upgrade.fence.as_ref().is_some_and(|fence| fence.state == FenceState::Kept);
-        if !stays
+        if !(stays && is_known)
             && self.asked.is_none_or(|at| at.elapsed() >= UPGRADE_READ_INTERVAL)
             && let Err(error) = self.ask(shared, upgrade).await
         {

@@ -121,6 +121,14 @@ impl SlotObserver {
                     .filter(|it| it.name.as_str() != model::backup::LOGIN)
                     .map(|it| (it.name.clone(), it.password_secret.clone()))
                     .collect(),
+                connection_secrets: desired
+                    .logins
+                    .iter()
+                    .filter_map(|it| Some((it.name.clone(), it.connection.as_ref()?.name.clone())))
+                    .collect(),
+                continues_predecessor: object.status.as_ref().is_some_and(|it| {
+                    it.backup.as_ref().is_some_and(|it| it.continues_predecessor)
+                }),
                 fields: fields::hashes(&desired),
             },
             readers: snapshot.selects_readers(),

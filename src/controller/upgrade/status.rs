@@ -119,8 +119,11 @@ fn without_backup(
     let before = object.status.as_ref().and_then(|status| status.without_backup.clone());
     let before = before.filter(|before| before.since == time(since));
     let stage = observation.stage.found.as_ref();
+    let continues = stage.is_some_and(|stage| stage.objects.continues_predecessor);
     match (before, stage.and_then(|stage| stage.recoverable.as_ref())) {
-        (Some(before), Some(Ok(()))) if before.until.is_none() => {
+        (Some(before), Some(recoverable))
+            if before.until.is_none() && (recoverable.is_ok() || continues) =>
+        {
             Some(WithoutBackup { until: time(observation.at), ..before })
         }
         (None, Some(Err(_))) if record.step == UpgradeStep::Soaking => {

@@ -9,6 +9,7 @@ pub mod objects;
 pub mod pod;
 pub mod pod_errors;
 pub mod snapshot;
+pub mod versions;
 
 use super::runtime::{
     backoff::pause_of_watch,

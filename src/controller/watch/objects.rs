@@ -10,7 +10,7 @@ use crate::{
     model::{
         GroupName,
         format::{self, TooNew},
-        metadata::RESTARTED_AT,
+        metadata::{PREVIOUS_GROUP, RESTARTED_AT},
     },
     resources,
 };
@@ -31,6 +31,9 @@ pub type Guarded = DeserializeGuard<AvailabilityGroup>;
 #[derive(Clone)]
 pub struct WatchedGroup {
     json: Box<str>,
+    pub name: String,
+    /// The names in `spec.stageOf`: the group that it replaces, and its database.
+    pub replaces: Vec<String>,
     /// The UID, the generation, and whether it is being deleted.
     pub version: (Option<String>, Option<i64>, bool),
     /// `status.upgrade` as JSON.
@@ -45,7 +48,13 @@ impl WatchedGroup {
             size::shrink(spec, &mut object.metadata);
         }
         let meta = object.meta();
+        let named = |pointer: &str| Some(object.data.pointer(pointer)?.as_str()?.to_owned());
         Self {
+            name: object.name_any(),
+            replaces: ["/spec/stageOf/group", "/spec/stageOf/database"]
+                .into_iter()
+                .filter_map(named)
+                .collect(),
             json: serde_json::to_string(&object).unwrap_or_default().as_str().into(),
             version: (meta.uid.clone(), meta.generation, meta.deletion_timestamp.is_some()),
             too_new: object.data.get("status").and_then(|status| format::check(status).err()),
@@ -96,6 +105,8 @@ pub struct WatchedService {
     pub name: String,
     /// The `spec.traffic.database` that it belongs to.
     pub database: Option<GroupName>,
+    /// The group from which it was handed over last.
+    pub previous_group: Option<String>,
     /// The pod that it selects by name.
     pub pod: Option<String>,
     /// Whether it selects the readable secondaries.
@@ -127,6 +138,7 @@ impl WatchedService {
                 .labels()
                 .get(resources::DATABASE)
                 .and_then(|it| GroupName::new(it).ok()),
+            previous_group: service.annotations().get(PREVIOUS_GROUP).cloned(),
             pod: selector(resources::POD_NAME).cloned(),
             selects_readers: selector(resources::READABLE).is_some(),
             waits: is_balanced && ingress.is_none(),

@@ -27,8 +27,8 @@ pub struct Snapshot {
     pub primary: Option<Arc<WatchedService>>,
     /// The Service for the twin.
     pub twin: Option<Arc<WatchedService>>,
-    /// Whether an upgrade has given the group's `-rw` to another group.
-    is_handed_over: bool,
+    /// Whether the group's `-rw` was given to another group, or is left to one.
+    pub is_handed_over: bool,
     /// The `spec.traffic.database` whose Services the group has besides its own.
     pub traffic_name: Option<GroupName>,
     /// The `-rw` of that name.

@@ -201,7 +201,11 @@ fn begin(observation: &Observation, from: &str) -> Plan {
     let record = Election {
         epoch,
         cloned: Some(Box::new(cloned)),
-        role: Some(RoleRecord { name: GroupRole::Clone, since: observation.at / 1_000 }),
+        role: Some(RoleRecord {
+            name: GroupRole::Clone,
+            since: observation.at / 1_000,
+            replaced: false,
+        }),
         ..Election::first(first, observation.at)
     };
     plan.record(record).announce()

@@ -2,10 +2,9 @@
 //! `spec.twin.leaderAnnotations` count only while the group takes writes. On a stage, databases and
 //! logins come from its upgrade.
 
-use super::{Observation, observation::JobState, role, twin::takes_writes};
+use super::{Observation, role, twin::takes_writes, versions};
 use crate::model::{
-    DatabaseName, Group, GroupName, GroupRole, Management, backup::JobOutcome,
-    backup_spec::JobKind, stage_fence::StageState,
+    DatabaseName, Group, GroupName, GroupRole, Management, stage_fence::StageState,
 };
 use std::borrow::Cow;
 
@@ -24,7 +23,7 @@ pub fn databases(observation: &Observation) -> Vec<(&DatabaseName, Management)> 
         Some(GroupRole::Retired) => listed
             .filter(|(name, _)| present.is_some_and(|it| it.databases.contains_key(*name)))
             .collect(),
-        _ if awaits_upgrade(observation) => Vec::new(),
+        _ if awaits_upgrade(observation) || stays_empty(observation) => Vec::new(),
         _ => listed.collect(),
     }
 }
@@ -36,11 +35,14 @@ fn stage_role(observation: &Observation) -> Option<GroupRole> {
 
 /// Whether a group with `spec.stageOf` is empty, and has no backups of its own to restore.
 pub fn awaits_upgrade(observation: &Observation) -> bool {
-    let restore = observation.backups.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
-    let has_no_backups = observation.restore_from().is_none()
-        || observation.backups.was_restored
-        || restore.is_some_and(|job| job.state == JobState::Ended(JobOutcome::NothingToRestore));
-    observation.group.stage_of.is_some() && !observation.has_had_databases() && has_no_backups
+    observation.group.stage_of.is_some()
+        && !observation.has_had_databases()
+        && observation.has_no_backups_to_restore()
+}
+
+/// Whether an empty group creates nothing, because its users are or may be on a later version.
+fn stays_empty(observation: &Observation) -> bool {
+    versions::withholds_databases(observation) && observation.has_no_backups_to_restore()
 }
 
 /// The group whose CA and `sa` password a stage takes, so that its clients need no new settings. A
@@ -70,7 +72,7 @@ pub enum LoginScope {
 pub fn login_scope(observation: &Observation) -> LoginScope {
     let fence = observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
     match (stage_role(observation), fence.map(|fence| fence.state)) {
-        _ if !takes_writes(observation) => LoginScope::Nothing,
+        _ if !takes_writes(observation) || stays_empty(observation) => LoginScope::Nothing,
         (None, _) | (Some(GroupRole::Stage), Some(StageState::Open)) => LoginScope::Everything,
         (Some(GroupRole::Stage), Some(_)) => LoginScope::Logins,
         (Some(GroupRole::Stage | GroupRole::Retired), _) => LoginScope::Nothing,
@@ -82,11 +84,8 @@ pub fn login_scope(observation: &Observation) -> LoginScope {
 /// The `spec.traffic.database` whose Services the group keeps besides its own. An upgrade hands
 /// them over, and a group that users are on re-creates them.
 pub fn traffic_name(observation: &Observation) -> Option<&GroupName> {
-    let has_users = |_: &&GroupName| {
-        matches!(role::of(observation), GroupRole::Production | GroupRole::Follower)
-            && observation.has_had_databases()
-    };
-    observation.routed.traffic_name.as_ref().or(observation.group.database_name().filter(has_users))
+    let of_spec = observation.group.database_name().filter(|_| versions::has_users(observation));
+    observation.routed.traffic_name.as_ref().or(of_spec)
 }
 
 /// The databases that the operator creates and adds to the group.

@@ -36,6 +36,7 @@ mod strays;
 pub mod timing;
 pub mod twin;
 pub mod upgrade;
+pub mod versions;
 pub mod volumes;
 
 pub use election::{Election, Part, Phase};

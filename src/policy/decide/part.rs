@@ -25,6 +25,7 @@ pub enum Wave {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Concern {
     Primary,
+    OtherVersion,
     Databases,
     Instances,
     /// All concerns of this kind are named together.

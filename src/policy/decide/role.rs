@@ -1,7 +1,10 @@
 //! How the role of a group changes (docs/design/roles.md). Every rule that depends on the role asks
 //! [`of`], and none looks at the causes itself.
 
-use super::{Observation, Reason, Step};
+use super::{
+    Observation, Reason, Step,
+    observation::{OtherVersion, VersionState},
+};
 use crate::model::{
     FenceState,
     GroupRole::{self, Clone, Follower, Importing, Production, Retired, Stage},
@@ -47,11 +50,13 @@ pub enum RoleCause {
     LeaderRetired,
     #[strum(to_string = "an upgrade has switched its users to another group")]
     Superseded,
+    #[strum(to_string = "its users had moved to another group before it was created or restored")]
+    Replaced,
 }
 
 /// A group with one of the roles in the middle gets the one on the right. The rows are applied from
 /// top to bottom, so a later one wins.
-pub const CHANGES: [(RoleCause, &[GroupRole], GroupRole); 14] = [
+pub const CHANGES: [(RoleCause, &[GroupRole], GroupRole); 15] = [
     (RoleCause::ImportRuns, GroupRole::VARIANTS, Importing),
     (RoleCause::CutOver, &[Importing], Production),
     (RoleCause::ImportGivenUp, &[Importing], Retired),
@@ -66,6 +71,7 @@ pub const CHANGES: [(RoleCause, &[GroupRole], GroupRole); 14] = [
     (RoleCause::Leads, &[Follower], Production),
     (RoleCause::LeaderRetired, &[Follower], Retired),
     (RoleCause::Superseded, &[Production, Follower], Retired),
+    (RoleCause::Replaced, &[Production], Retired),
 ];
 
 /// The recorded role, with the changes that are due.
@@ -138,7 +144,46 @@ fn holds(cause: RoleCause, role: GroupRole, observation: &Observation) -> bool {
             let is_marked = as_production.is_some_and(|it| it.switched);
             fence == Some(FenceState::Kept) || is_marked && twin == Some(TwinState::Following)
         }
+        RoleCause::Replaced => {
+            let is_retired = observation.running_cutover().is_some_and(|it| it.retired);
+            is_beginning(observation)
+                && !is_reopening(observation)
+                && (is_retired || observation.other_versions.iter().any(has_had_the_users))
+        }
     }
+}
+
+/// Whether the group has yet to let its first writer in, into new or restored databases. An empty
+/// stage gets its databases from an upgrade, and an import from another server.
+pub fn is_beginning(observation: &Observation) -> bool {
+    let is_empty = !observation.has_had_databases() && observation.group.stage_of.is_none();
+    (is_empty || observation.running_cutover().is_some())
+        && !observation.is_importing()
+        && observation.upgrade.is_none()
+}
+
+fn has_had_the_users(other: &OtherVersion) -> bool {
+    match other.state {
+        VersionState::Online | VersionState::Deleted => true,
+        // An earlier version that has the name waits for this group.
+        VersionState::Restoring => other.is_later,
+        VersionState::Offline | VersionState::Empty | VersionState::Unknown => false,
+    }
+}
+
+/// Whether this reconcile finds out that the group's users are on another one.
+pub fn is_replaced_now(observation: &Observation) -> bool {
+    changed(observation).1 == Some(RoleCause::Replaced)
+}
+
+/// Whether a person has ordered a retired group to open again, and no upgrade keeps it closed.
+pub fn is_reopening(observation: &Observation) -> bool {
+    let is_ordered = observation.recorded_role().is_some_and(|it| {
+        it.name == Retired && observation.group.managed.reinstate == Some(it.since)
+    });
+    is_ordered
+        && (observation.upgrade.is_none() || observation.upgrade_gone)
+        && observation.running_cutover().is_none()
 }
 
 fn twin_state(observation: &Observation) -> Option<TwinState> {
@@ -165,7 +210,8 @@ fn of_leader(observation: &Observation) -> Option<GroupRole> {
 /// What the record has to say. `None`: the first role waits for a fact.
 pub fn to_record(observation: &Observation) -> Option<RoleRecord> {
     let name = of(observation);
-    let new = RoleRecord { name, since: observation.at / 1_000 };
+    let new =
+        RoleRecord { name, since: observation.at / 1_000, replaced: is_replaced_now(observation) };
     match observation.recorded_role() {
         Some(recorded) if recorded.name == name => Some(recorded),
         Some(_) => Some(new),

@@ -126,6 +126,17 @@ pub struct PodOrder {
     /// Whether the group's backups need the credential for `store`, so that it has to stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_credential: bool,
+    /// From `spec.stageOf`. Only the backup pod gets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub predecessor: Option<PredecessorOrder>,
+}
+
+/// The group that had the users before an upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PredecessorOrder {
+    pub group: GroupName,
+    /// Whether its backups, and those of the groups before it, are deleted after the retention.
+    pub expires: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -274,6 +285,10 @@ pub struct Coverage {
     /// How full the volume was for the warning `LogGrowing`, rounded down to 50 or 80 percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_warning_percent: Option<u64>,
+    /// Whether its log backups continue those of the previous version, while it has no full backup
+    /// of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continues_predecessor: bool,
     /// The newest ten.
     pub holes: Vec<Hole>,
     pub last_data_backup: Option<DataBackup>,
@@ -427,6 +442,9 @@ pub struct JobResult {
     pub seconds: u64,
     /// The line that was read or written.
     pub line: Option<String>,
+    /// For a restore of the group's own last state: whether that line is retired.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retired: bool,
     /// For a backup: its [`Store::place`], and the number of its databases.
     pub place: Option<String>,
     pub databases: Option<u32>,

@@ -29,6 +29,9 @@ pub struct CutoverRecord {
     pub point_in_time: Time,
     /// The backup line that was read.
     pub line: Option<String>,
+    /// Whether that line is the group's own, and records that users had left it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retired: bool,
     /// Bytes that were restored on each replica.
     pub bytes: i64,
     /// How long the restore took, in seconds. For an import: its last backups.

@@ -76,6 +76,9 @@ pub struct StageOf {
     pub group: GroupName,
     /// The name by which clients reach whichever version is online.
     pub database: Option<GroupName>,
+    /// Whether the backups of earlier versions are deleted once they are older than the retention.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expires_backups: bool,
 }
 
 /// The names of objects that other modules need, too. All others are in `resources/names.rs`.

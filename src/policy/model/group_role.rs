@@ -60,4 +60,7 @@ pub struct RoleRecord {
     pub name: GroupRole,
     /// When the group got it, in Unix seconds.
     pub since: i64,
+    /// Set if the group was created or restored after its users had moved to another one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaced: bool,
 }

@@ -7,6 +7,8 @@ use serde_json::{Map, Value, json};
 pub const FROM_SPEC: &str = "quorate.dev/from-spec";
 /// The annotation that `kubectl rollout restart` gives to a pod template, with its time.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// On a Service of a database's name: the group from which it was handed over last.
+pub const PREVIOUS_GROUP: &str = "quorate.dev/previous-group";
 const MAPS: [&str; 2] = ["labels", "annotations"];
 
 /// The fields `labels` and `annotations` of some metadata, with [`FROM_SPEC`] added. Empty ones are

@@ -82,7 +82,10 @@ BEGIN
     IF @stops = 1 AND @redo < @last DELETE FROM @backups WHERE name = @name;
 END;";
 
-pub fn script(store: &Store, group: &GroupName, databases: &[PrintedDatabase]) -> String {
+/// `groups` are those whose folders are read.
+pub fn script(store: &Store, groups: &[GroupName], databases: &[PrintedDatabase]) -> String {
+    let group = groups.iter().map(GroupName::as_str).collect::<Vec<_>>().join(" and ");
+    let credentials: Vec<_> = groups.iter().map(|group| credential(store, group)).collect();
     let placeholder =
         if store.provider.is_s3() { "<accessKeyId>:<secretAccessKey>" } else { "<sasToken>" };
     let each =
@@ -121,7 +124,7 @@ END CATCH;
 ",
         requirements = requirements(databases),
         guards = each(guard),
-        credential = credential(store, group),
+        credential = credentials.join("\n"),
         backups = each(backups),
         recoveries = each(recovery),
     )

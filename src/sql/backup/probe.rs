@@ -5,7 +5,7 @@ use crate::{
         due::{BackupHistory, Pressure, Primary},
         receipt::{EPOCHS_PER_ERA, LIFE_ID_DIGITS, short},
     },
-    model::{DatabaseName, GroupName, Lsn, version},
+    model::{DatabaseName, GroupName, Lsn, group_role::RoleRecord, version},
     sql::{
         Answer,
         cells::{row, rows},
@@ -39,7 +39,12 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
     struct StoredEra {
         led: u32,
     }
+    #[derive(serde::Deserialize)]
+    struct StoredRole {
+        role: RoleRecord,
+    }
     let Some(row) = rows(answer, 0).next() else { return Ok(None) };
+    let role = serde_json::from_str::<StoredRole>(&row.word("settled")?).ok().map(|it| it.role);
     let settled = serde_json::from_str::<Settled>(&row.word("settled")?).ok();
     let led = settled.as_ref().and_then(|settled| settled.twin.as_ref()).map_or(0, |twin| twin.led);
     let first = u64::from(led.saturating_sub(1)) * EPOCHS_PER_ERA;
@@ -58,6 +63,7 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
         now: row.timestamp("utc_now")?,
         uptime: Duration::from_millis(row.amount("uptime")?),
         major: version::major(&row.word("product_version")?).ok_or("invalid version")?,
+        role,
     }))
 }
 

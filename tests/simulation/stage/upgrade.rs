@@ -100,6 +100,17 @@ pub fn upgrade() -> Value {
     })
 }
 
+/// The arguments of `print-upgrade` for the groups and Services of [`SLOTS`].
+pub fn with_application() -> UpgradeArguments {
+    UpgradeArguments {
+        group: SLOTS[0].0.into(),
+        service: Some(FRONT.into()),
+        old_endpoint: Some(SLOTS[0].1.into()),
+        new_endpoint: Some(SLOTS[1].1.into()),
+        ..UpgradeArguments::default()
+    }
+}
+
 /// The script of an upgrade, unless a story has another one.
 pub const SCRIPT: &str = "CREATE TABLE dbo.invoice (id bigint NOT NULL PRIMARY KEY);\nGO\n";
 
@@ -141,6 +152,38 @@ impl Stage {
         let text = print_upgrade(person, wanted).await.unwrap();
         let manifests = serde_saphyr::from_multiple::<Value>(&text).unwrap();
         (text, manifests.try_into().unwrap())
+    }
+
+    /// The printed manifests, with the query and the limits of [`upgrade`], and with no rehearsal
+    /// and no approval.
+    pub async fn printed_automatic(&self, wanted: UpgradeArguments) -> [Value; 2] {
+        let (_, mut manifests) = self.printed(wanted).await;
+        let spec = manifests[1]["spec"].as_object_mut().unwrap();
+        spec.retain(|field, _| field != "rehearsal" && field != "approvals");
+        for field in ["verify", "readOnly"] {
+            spec.insert(field.into(), upgrade()["spec"][field].clone());
+        }
+        manifests
+    }
+
+    /// Why the conditions of the upgrade are untrue. Quorate has half a minute to correct them.
+    pub fn upgrade_misleads(&self) -> Option<String> {
+        let upgrade = self.rolling_upgrade();
+        let safe = super::condition_of(&upgrade, "SafeToRetire");
+        let new = self.object_of(SLOTS[1].0);
+        let serves = new["status"]["role"] == "Production"
+            && new["status"]["primary"].is_string()
+            && self.holder_of_name().as_deref() == Some(SLOTS[1].0);
+        let misleads = safe.is_some_and(|(status, _)| status == "True")
+            && !self.object_of(SLOTS[0].0).is_null()
+            && !serves;
+        misleads.then(|| format!("SafeToRetire is True, and the new version has {}", new["status"]))
+    }
+
+    /// The group that has Service `orders-rw`.
+    pub fn holder_of_name(&self) -> Option<String> {
+        let service = self.plane.api.find("services", "shop", "orders-rw")?;
+        service["metadata"]["labels"]["quorate.dev/group"].as_str().map(String::from)
     }
 
     /// Applies an object with one field besides its metadata.
@@ -225,7 +268,9 @@ impl Stage {
     }
 
     pub fn rolling_upgrade(&self) -> Arc<Value> {
-        self.plane.api.find("rollingupgrades", "shop", "shop-v2").unwrap_or_default()
+        // `print-upgrade` names it after the stage.
+        let find = |name| self.plane.api.find("rollingupgrades", "shop", name);
+        find("shop-v2").or_else(|| find(SLOTS[1].0)).unwrap_or_default()
     }
 
     /// The step of the upgrade.
@@ -313,7 +358,7 @@ impl Stage {
         self.until(&format!("{group} is ready"), seconds(180), |stage| stage.is_whole(group)).await;
         self.accounts_of(&pods).await;
         self.pass(seconds(20)).await;
-        let production = self.connection("late", "orders-rw.shop.svc");
+        let production = self.connection("late", &super::clients::direct(&self.primary()));
         let late = production.run("CREATE TABLE dbo.late (id int)").await;
         self.check(
             late.is_ok() == (step == "RolledBack"),

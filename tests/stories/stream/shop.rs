@@ -177,6 +177,7 @@ impl Shop {
         PodOrder {
             certificates: vec![],
             encrypts_with: None,
+            predecessor: None,
             keeps_credential: !self.provider.is_s3(),
             group: GroupName::new("orders").unwrap(),
             owner: Some(Owner { namespace: "shop".into(), uid: "1".into() }),

@@ -216,7 +216,8 @@ async fn a_deleted_upgrade_leaves_its_stage_readable_and_closed() {
     let status =
         stage.plane.api.find("availabilitygroups", "shop", "orders-v2").unwrap()["status"].clone();
     assert!(
-        status["upgrade"].is_null() && status["conditions"].to_string().contains("DROP TRIGGER"),
+        status["upgrade"].is_null()
+            && status["conditions"].to_string().contains("serverObjects.reinstate"),
         "{status}"
     );
     let rows = stage

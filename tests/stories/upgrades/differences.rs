@@ -1,7 +1,11 @@
 //! Production changes while its upgrade waits. The switch must not undo that.
 
 use super::printed::{self, OWN_NAME, comes_to, says};
-use crate::stage::{Setup, Stage, budget, seconds, upgrade::SCRIPT};
+use crate::stage::{
+    Setup, Stage, budget, seconds,
+    upgrade::{SCRIPT, with_application},
+};
+use quorate::cli::print_upgrade::UpgradeArguments;
 use serde_json::{Value, json};
 
 const ADD_JOB: &str = "EXEC msdb.dbo.sp_add_job @job_name = N'Invoices', @owner_login_name = N'sa';
@@ -106,4 +110,48 @@ async fn a_service_of_the_users_is_not_switched_to_a_closed_port() {
     service("shop", "shop-v1", json!("http"));
     assert_eq!(stage.is_over_within(seconds(300)).await, "Succeeded");
     user.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_name_keeps_the_old_application_out_of_the_new_schema() {
+    budget(150_000);
+    let names = quorate::resources::service_hosts(&"db".to_owned().try_into().unwrap(), "shop");
+    let stage = Stage::empty(Setup::new(10_955).spec(|spec| {
+        spec["tls"] = json!({ "names": names });
+        spec["logins"] = json!([{ "name": "shop", "connectionSecret": "shop-db" }]);
+    }));
+    printed::start(&stage).await;
+    let key = |secret: &str, key: &str| {
+        String::from_utf8(stage.host.secret("shop", secret, key).unwrap_or_default()).unwrap()
+    };
+    ["shop-v1", "shop-v2"].iter().for_each(|service| stage.application(service, 1));
+    let wanted = UpgradeArguments { database: Some("db".into()), ..with_application() };
+    let (_, mut manifests) = stage.printed(wanted).await;
+    manifests[1]["spec"].as_object_mut().unwrap().remove("rehearsal");
+    let mut shared = manifests.clone();
+    shared[0]["spec"]["logins"] = stage.spec()["logins"].clone();
+    printed::apply(&stage, &shared, SCRIPT);
+    says(&stage, &shared[1], "give login shop another connectionSecret").await;
+    printed::apply(&stage, &manifests, SCRIPT);
+    let [_, mut upgrade] = manifests;
+    says(&stage, &upgrade, "add Start").await;
+    stage.pass(seconds(30)).await;
+    assert_eq!(
+        [key("shop-db", "host"), key("shop-db-v2", "host")],
+        [OWN_NAME, "orders-v2-rw.shop.svc"]
+    );
+
+    // The stage's Secret follows a new password until the switch.
+    let first = key("shop-db", "password");
+    stage.plane.api.remove("person", "secrets", "shop", "shop-db", None);
+    stage.pass(seconds(120)).await;
+    let second = key("shop-db", "password");
+    assert!(!second.is_empty() && second != first);
+    approve(&stage, &mut upgrade);
+    comes_to(&stage, &upgrade, "Succeeded").await;
+    stage.pass(seconds(60)).await;
+    assert_eq!([key("shop-db", "host"), key("shop-db-v2", "host")], [OWN_NAME, "db-rw.shop.svc"]);
+    assert_eq!(key("shop-db-v2", "password"), second);
+    let new = stage.connection_as("new", OWN_NAME, "shop", &second).by_name("db-rw.shop.svc");
+    new.in_master().run("SELECT 1").await.unwrap();
 }

@@ -32,12 +32,19 @@ pub fn with_login(setup: Setup) -> Stage {
             "databases": [{ "name": "orders", "roles": ["db_datareader", "db_datawriter"] }],
         }]);
     }));
-    stage.with(
-        ("v1", "Secret"),
-        ("shop", "shop-db"),
-        ("stringData", json!({ "password": PASSWORD })),
-    );
+    give_password(&stage);
     stage
+}
+
+pub fn give_password(stage: &Stage) {
+    let data = json!({ "password": PASSWORD });
+    stage.with(("v1", "Secret"), ("shop", "shop-db"), ("stringData", data));
+}
+
+/// A client of the database's name that has the CA of this group.
+pub fn client_of(stage: &Stage, from: &str, group: &str) -> Connection {
+    let host = format!("{group}-rw.shop.svc");
+    stage.connection_as(from, &host, "shop", PASSWORD).by_name(OWN_NAME).kept()
 }
 
 pub async fn start(stage: &Stage) {
@@ -125,7 +132,7 @@ pub async fn prune(stage: &Stage, upgrade: &Value) {
 }
 
 /// The client has every acknowledged row, from this group. It may fail once.
-async fn reads_everything(stage: &Stage, client: &Connection, group: &str) {
+pub async fn reads_everything(stage: &Stage, client: &Connection, group: &str) {
     let acknowledged = stage.ledger.rows(Told::Acknowledged);
     stage.pass(seconds(1)).await;
     let rows = match client.rows().await {

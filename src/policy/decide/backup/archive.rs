@@ -23,6 +23,17 @@ struct ArchiveFolder {
     until: Option<Timestamp>,
 }
 
+/// A restore that crosses the switch of an upgrade.
+#[derive(Clone, Debug)]
+pub struct Crossing {
+    pub plan: RestorePlan,
+    /// The folder of the backups that end at `meeting` or earlier.
+    pub earlier_folder: String,
+    pub meeting: Lsn,
+    /// The folder of the others.
+    pub folder: String,
+}
+
 impl ArchiveFolder {
     fn counts_at(&self, moment: Timestamp) -> bool {
         self.until.is_none_or(|until| moment <= until)
@@ -91,6 +102,38 @@ impl Archive {
     pub fn after(&self, database: &DatabaseName, redo: Lsn) -> Option<(String, RestorePlan)> {
         let folder = self.current(database)?;
         Some((folder.path.clone(), folder.chain.after(redo)?))
+    }
+
+    /// Whether the database that lives now has a log backup.
+    pub fn has_log(&self, database: &DatabaseName) -> bool {
+        self.current(database).is_some_and(|folder| folder.chain.last_log().is_some())
+    }
+
+    /// The way to a moment that begins with the backups of the previous version.
+    pub fn plan_across(
+        &self,
+        earlier: &Self,
+        database: &DatabaseName,
+        moment: Option<Timestamp>,
+    ) -> Option<Crossing> {
+        let own: Vec<_> = match moment {
+            Some(moment) => {
+                let own = self.0.iter().filter(|folder| is_folder_of(&folder.path, database));
+                own.filter(|folder| folder.counts_at(moment)).collect()
+            }
+            None => Vec::from_iter(self.current(database)),
+        };
+        own.into_iter().find_map(|folder| {
+            earlier.of(database).find_map(|before| {
+                let (chain, meeting) = folder.chain.continuing(&before.chain)?;
+                Some(Crossing {
+                    plan: chain.plan(moment)?,
+                    earlier_folder: before.path.clone(),
+                    meeting,
+                    folder: folder.path.clone(),
+                })
+            })
+        })
     }
 
     /// The newest folder that has a way to the moment, and that way. Errors: a sentence with the

@@ -169,6 +169,26 @@ impl Chain {
         Self { runs, data, kept, stored, abandoned: Vec::new() }
     }
 
+    /// The chain that begins with the backups of the previous version and goes on with these log
+    /// backups, and the position at which the two meet. What the previous version has logged beyond
+    /// that position is of another branch, and is left out. `None`: they do not meet.
+    pub fn continuing(&self, earlier: &Self) -> Option<(Self, Lsn)> {
+        let (own, later_runs) = self.runs.split_first()?;
+        let meeting = own.first;
+        let run = earlier.runs.iter().find(|run| run.logs.iter().any(|log| log.last == meeting))?;
+        // Each group counts its own epochs.
+        let shared = |receipts: &[Receipt]| -> Vec<Receipt> {
+            let mut shared = receipts.to_vec();
+            shared.retain(|receipt| receipt.last <= meeting);
+            shared.iter_mut().for_each(|receipt| receipt.files.epoch = 0);
+            shared
+        };
+        let logs = [shared(&run.logs), own.logs.clone()].concat();
+        let joined = LogChain { logs, first: run.first, last: own.last, reach: own.reach };
+        let runs = [joined].into_iter().chain(later_runs.iter().cloned()).collect();
+        Some((Self { runs, data: shared(&earlier.data), ..Self::default() }, meeting))
+    }
+
     /// The data backups, oldest first.
     pub fn data(&self) -> &[Receipt] {
         &self.data

@@ -11,7 +11,7 @@ use crate::{
         observation::{DatabaseFacts, Work},
         proof::{Successor, superseded},
         step::CutoverStep,
-        twin,
+        twin, versions,
     },
     model::{
         DatabaseName, Mode, ReplicaName,
@@ -92,6 +92,7 @@ fn begin(view: &View<'_>) -> Option<CutoverRecord> {
         tail_log: done.tail_log,
         point_in_time: Time(done.moment),
         line: done.line.clone(),
+        retired: done.retired,
         bytes: done.bytes.cast_signed(),
         seconds: done.seconds.cast_signed(),
         began: observation.at,
@@ -135,7 +136,8 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
     steps.extend(on_secondaries(view, cutover));
     if cutover.opened.is_none() {
         steps.extend(on_primary(view, cutover, has_logins));
-        if has_logins && may_open(view, cutover, quorum) {
+        if has_logins && versions::awaited(observation).is_none() && may_open(view, cutover, quorum)
+        {
             next.opened = Some(observation.at);
             next.tail_log &= cutover.owner == observation.group.uid;
             next.owner.clone_from(&observation.group.uid);

@@ -2,7 +2,7 @@
 //! decides nothing.
 
 use super::{chain::Chain, receipt::MAX_STRIPES};
-use crate::model::{Lsn, backup::BackupKind, schedule::Schedule};
+use crate::model::{Lsn, backup::BackupKind, group_role::RoleRecord, schedule::Schedule};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use std::time::Duration;
 
@@ -36,6 +36,8 @@ pub struct Primary {
     /// How long its process has been running.
     pub uptime: Duration,
     pub major: u32,
+    /// The role of the group. `None`: the primary has not stored one.
+    pub role: Option<RoleRecord>,
 }
 
 /// What the primary says about a database.

@@ -1,13 +1,17 @@
 //! Which line of backups a group writes to, and which ones a restore reads.
 
 use super::{
-    chain::Chain,
+    chain::{Chain, second},
     due::{BackupHistory, Primary},
     receipt::{Receipt, StoredObject, short},
 };
 use crate::{
     decide::diagnose::list,
-    model::line::{Line, LineRecord, Owner},
+    model::{
+        GroupName, GroupRole,
+        group_role::RoleRecord,
+        line::{Line, LineNote, LineRecord, Owner, Predecessor, Retirement},
+    },
 };
 use jiff::{SignedDuration, Timestamp};
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -34,6 +38,73 @@ impl Lines {
 
     pub fn add_record(&mut self, name: &str, record: LineRecord) {
         self.entry(name).record = Some(record);
+    }
+
+    pub fn add_note(&mut self, name: &str, note: LineNote) {
+        let line = self.entry(name);
+        match note {
+            LineNote::Retirement(new) => line.retirement = line.retirement.max(Some(new)),
+            LineNote::Predecessor(new) => line.predecessor = Some(new),
+        }
+    }
+
+    /// The note that a line lacks while its group has this role. `predecessor` is the group that
+    /// its `spec.stageOf` names.
+    pub fn missing_note(
+        &self,
+        name: &str,
+        role: RoleRecord,
+        predecessor: Option<&GroupName>,
+    ) -> Option<LineNote> {
+        let line = self.get(name)?;
+        let since = Timestamp::from_second(role.since).ok()?;
+        let is_retired = role.name == GroupRole::Retired;
+        if is_retired != line.retired().is_some() {
+            // The latest note counts, also if a clock was set back.
+            let after_last = line.retirement.map(|last| last.since + SignedDuration::from_secs(1));
+            let since = after_last.map_or(since, |earliest| earliest.max(since));
+            return Some(LineNote::Retirement(Retirement { since, is_retired }));
+        }
+        let group = predecessor.filter(|_| role.name == GroupRole::Production)?;
+        let own = || self.0.values().filter(|it| it.namespace() == line.namespace());
+        if own().any(|it| it.predecessor.as_ref().is_some_and(|it| it.group == *group)) {
+            return None;
+        }
+        // A group that was restored since its switch has its role for a shorter time.
+        let began = own().filter(|it| it.retired().is_none()).filter_map(Line::began).min();
+        let until = began.map_or(since, |began| second(began).min(since));
+        Some(LineNote::Predecessor(Predecessor { group: group.clone(), until }))
+    }
+
+    /// The group that had the users before a history began, and the namespace of both.
+    pub fn predecessor(&self, history: &History) -> Option<(String, Predecessor)> {
+        let mut lines = history.iter().filter_map(|(name, _)| self.get(name));
+        lines.find_map(|line| Some((line.namespace()?.into(), line.predecessor.clone()?)))
+    }
+
+    /// The history of the group of this namespace that users left at `until`.
+    pub fn before(&self, namespace: &str, until: Timestamp) -> History {
+        let mut all = self.newest();
+        all.retain(|line| line.namespace().is_none_or(|its| its == namespace));
+        all.retain(|line| line.began().is_some_and(|began| began <= until));
+        let last = last_of(&all, follows).first().copied();
+        let until = last.and_then(Line::retired).map_or(until, |retired| retired.min(until));
+        let limited = |(name, its): (String, Option<Timestamp>)| {
+            (name, Some(its.map_or(until, |its| its.min(until))))
+        };
+        self.ancestry(last).into_iter().map(limited).collect()
+    }
+
+    /// The lines of the group that users left at `until`. There are none if a group of this name
+    /// has had users since.
+    pub fn given_up(&self, namespace: &str, until: Timestamp) -> Vec<&Line> {
+        let mut all = self.newest();
+        all.retain(|line| line.namespace() == Some(namespace));
+        let has_had_users = |line: &&Line| match line.retirement {
+            Some(last) => !last.is_retired && last.since > until,
+            None => line.began().is_none_or(|began| began > until),
+        };
+        if all.iter().any(has_had_users) { Vec::new() } else { all }
     }
 
     /// Takes one object of a listing of the group's folder.
@@ -146,7 +217,9 @@ impl Lines {
         while let Some((line, until)) =
             next.filter(|(line, _)| history.iter().all(|(name, _)| *name != line.name))
         {
-            history.push((line.name.clone(), until));
+            // A retired group goes on taking backups, which lack what users wrote elsewhere.
+            let retired = line.retired().filter(|_| !history.is_empty());
+            history.push((line.name.clone(), until.into_iter().chain(retired).min()));
             let parent =
                 line.parent().and_then(|parent| Some((self.get(&parent.line)?, parent.at)));
             let earlier: Vec<_> =

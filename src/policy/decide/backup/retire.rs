@@ -9,7 +9,7 @@ use super::{
     receipt::{Catalogue, Receipt},
 };
 use crate::model::backup::BackupKind;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use std::collections::BTreeSet;
 
 /// Files that could not be given a receipt stay for at least so many days.
@@ -74,4 +74,27 @@ pub fn retire(catalogue: &Catalogue, retention_days: u32) -> Vec<String> {
     });
     names.extend(orphans.flat_map(|orphan| orphan.files.names()));
     names
+}
+
+/// The names to delete from a folder of an earlier version: all at once, when its newest backup is
+/// older than the retention, except for what a `Backup` still keeps. `newest` is the time of the
+/// present version's newest backup.
+pub fn expire(catalogue: &Catalogue, newest: Timestamp, retention_days: u32) -> Vec<String> {
+    let age = |of: &Receipt| newest.duration_since(of.ended.max(of.stored));
+    let receipts = || catalogue.receipts.iter().chain(&catalogue.void);
+    let is_old = receipts().all(|receipt| age(receipt) > days(retention_days))
+        && catalogue
+            .orphans
+            .iter()
+            .all(|it| newest.duration_since(it.stored) > days(retention_days));
+    if !is_old {
+        return Vec::new();
+    }
+    let (kept, over): (Vec<_>, Vec<_>) =
+        receipts().partition(|receipt| receipt.keep.is_some_and(|keep| age(receipt) <= days(keep)));
+    let needed: BTreeSet<_> = kept.iter().map(|receipt| &receipt.files).collect();
+    let orphans = catalogue.orphans.iter().map(|orphan| &orphan.files);
+    let files: BTreeSet<_> = over.iter().map(|receipt| &receipt.files).chain(orphans).collect();
+    let names = over.iter().map(|receipt| receipt.name());
+    names.chain(files.difference(&needed).flat_map(|files| files.names())).collect()
 }

@@ -14,7 +14,7 @@ use crate::{
         distributed::link_name,
         observation::Facts,
         part::{Concern, PartPlan, Wave},
-        twin,
+        role, twin, versions,
     },
     model::{
         ActiveUpgrade, DatabaseName, Fence, FenceState, GroupRole, ReplicaName, Slot, Writers,
@@ -32,6 +32,8 @@ use std::collections::BTreeSet;
 pub fn writers(observation: &Observation) -> Writers {
     match twin::takes_writes(observation) {
         false => Writers::Nobody,
+        // It has never had a client, and would give a new one old rows without a word.
+        true if versions::is_replaced(observation) => Writers::Nobody,
         // The secondaries have nothing to read yet.
         true if observation.running_cutover().is_some() => Writers::Primary,
         true if is_closed(observation) => Writers::Readers,
@@ -53,7 +55,9 @@ fn outlived(observation: &Observation) -> bool {
         Some(fence) => fence.state == FenceState::Lifted || fence.opens() == PERMANENT_FENCE_END,
         None => matches!(upgrade.slot, Slot::Stage | Slot::StageDr) && !upgrade.switched,
     };
-    observation.has_lasting_fence() && !observation.upgrade.as_ref().is_some_and(decides)
+    observation.has_lasting_fence()
+        && !observation.upgrade.as_ref().is_some_and(decides)
+        && !role::is_reopening(observation)
 }
 
 /// What a group has to record of its upgrade when its instances turn out to have a newer record
@@ -93,12 +97,24 @@ pub fn end_sessions(observation: &Observation, former: &ReplicaName) -> Option<S
 
 /// A message for users while the fence is closed.
 pub fn in_words(observation: &Observation) -> Option<String> {
+    let way_back = versions::way_back(observation).map(|way| format!("; {way}"));
+    if of_replaced(observation).is_some() {
+        return Some(format!(
+            "the group stays closed, because its users had moved to another version before it was \
+             created or restored{}",
+            way_back.unwrap_or_default()
+        ));
+    }
     if outlived(observation) {
+        let by_hand = format!(
+            "; to allow writes again, run DROP TRIGGER {} ON ALL SERVER on the primary, over the \
+             dedicated administrator connection",
+            bracket(TRIGGER)
+        );
         return Some(format!(
             "a staged upgrade's logon trigger keeps the group read-only permanently, as clients \
-             now write elsewhere; to allow writes again, run DROP TRIGGER {} ON ALL SERVER on \
-             the primary, over the dedicated administrator connection",
-            bracket(TRIGGER)
+             now write elsewhere{}",
+            way_back.unwrap_or(by_hand)
         ));
     }
     let upgrade = observation.upgrade.as_ref().filter(|_| is_closed(observation))?;
@@ -110,7 +126,8 @@ pub fn in_words(observation: &Observation) -> Option<String> {
     }
     let until = match upgrade.fence.as_ref()? {
         Fence { state: FenceState::Kept, .. } => {
-            "permanently, as clients now write elsewhere".to_string()
+            let way_back = way_back.filter(|_| observation.upgrade_gone).unwrap_or_default();
+            format!("permanently, as clients now write elsewhere{way_back}")
         }
         fence => format!("until {} at the latest", utc(fence.until)),
     };
@@ -127,8 +144,15 @@ fn wanted(observation: &Observation) -> Option<Fence> {
             (fence.state != FenceState::Lifted && (kept || !observation.upgrade_gone))
                 .then(|| fence.clone())
         })
+        .or_else(|| of_replaced(observation))
         .or_else(|| of_hibernation(observation))
         .or_else(|| of_cutover(observation))
+}
+
+/// The permanent fence of a group that began after its users had left. It follows that of its
+/// cutover.
+fn of_replaced(observation: &Observation) -> Option<Fence> {
+    (versions::is_replaced(observation) && observation.running_cutover().is_none()).then(kept)
 }
 
 /// The fence that keeps commits out of restored databases until they have synchronized copies.
@@ -196,6 +220,11 @@ fn steps(view: &View<'_>) -> PartPlan {
     let mut plan = PartPlan::default();
     let wanted = wanted(observation);
     let wanted = wanted.as_ref();
+    let is_kept =
+        |it: &ActiveUpgrade| it.fence.as_ref().is_some_and(|it| it.state == FenceState::Kept);
+    if role::is_reopening(observation) && observation.upgrade.as_ref().is_some_and(is_kept) {
+        return plan.wave(Wave::LeaveUpgrade, [Step::SetUpgrade(None)]);
+    }
     if outlived(observation) && twin::fence(observation).or(of_cutover(observation)).is_none() {
         return keep(view);
     }

@@ -12,6 +12,7 @@ mod replica;
 pub mod twin;
 pub mod upgrade;
 mod upkeep;
+mod version;
 
 pub use backup::{
     BackupFacts, BackupRequest, JobFacts, JobState, LastDrill, Reported, RestoreFailure,
@@ -25,12 +26,13 @@ pub use facts::{
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};
 pub use upkeep::UpkeepFacts;
+pub use version::{OtherVersion, VersionState};
 
 use super::Election;
 use crate::model::{
     ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, ReplicaName, Role,
     SequenceNumber, Writers,
-    backup::{Source, Store},
+    backup::{JobOutcome, Source, Store},
     backup_spec::{Backup, ImportFrom, JobKind, RestoreFrom},
     cutover::CutoverRecord,
     group_role::RoleRecord,
@@ -117,6 +119,9 @@ pub struct Observation {
     /// Whether the API server reported that this upgrade does not exist any more.
     #[serde(default)]
     pub upgrade_gone: bool,
+    /// The groups that may have this one's users.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_versions: Vec<OtherVersion>,
     /// `status.hibernation`
     pub hibernation: Option<Hibernation>,
     /// The oldest unfinished `Failover` that asks for a primary. The operator handles one at a
@@ -292,8 +297,7 @@ pub struct Routed {
     /// Whether Service `-twin` exists and selects another pod than `-primary`.
     #[serde(default)]
     pub twin_differs: bool,
-    /// Whether an upgrade has given `-rw` to another group, because `spec.traffic.database` was
-    /// this group's name.
+    /// Whether `-rw` is not this group's: it was given to another version, or is left to one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_handed_over: bool,
     /// The `spec.traffic.database` whose Services this group has besides its own.
@@ -366,6 +370,7 @@ impl Observation {
             commit_quorum_refused: None,
             upgrade: None,
             upgrade_gone: false,
+            other_versions: Vec::new(),
             hibernation: None,
             request: None,
             passwords: String::new(),
@@ -565,6 +570,14 @@ impl Observation {
 
     pub fn restore_from(&self) -> Option<&RestoreFrom> {
         self.group.backups.restore_from.as_ref()
+    }
+
+    /// Whether `spec.restoreFrom` is absent, has been carried out, or has found no backups.
+    pub fn has_no_backups_to_restore(&self) -> bool {
+        let restore = self.backups.jobs.get(&JobKind::Restore).and_then(Option::as_ref);
+        self.restore_from().is_none()
+            || self.backups.was_restored
+            || restore.is_some_and(|job| job.state == JobState::Ended(JobOutcome::NothingToRestore))
     }
 
     /// Replaces the names of logins and users on the instances by their spelling in the spec, if

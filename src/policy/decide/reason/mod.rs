@@ -379,9 +379,17 @@ reasons! {
         "If it persists, check the primary's error log. If another replica has a good copy, \
          switch to it with a Planned `Failover`.";
     NameTaken: Stalled [],
-        "An unrelated object has a name that the group needs.",
+        "An unrelated object has a name that the group needs, or a later version has its users.",
         "Leaves it untouched.",
-        "Remove that object, or give the group another name.";
+        "Give the group another name, or do what the message says.";
+    NewVersionUnknown: Note [Announced],
+        "The group is new, and another one that names it in `spec.stageOf` has not started yet.",
+        "Lets no client in until it knows which of them had the users.",
+        "Wait. If the other group cannot start and never had the users, delete it.";
+    NewVersionLost: Stalled [Announced, UpgradeContinues],
+        "An upgrade has moved the users to another group, which is gone or empty.",
+        "Keeps this group closed, because it lacks what users wrote since.",
+        "Apply the other group again, or reopen this one as the message says.";
     LoginMissing: Note [],
         "A specified login is not on every replica yet.",
         "Retries.",

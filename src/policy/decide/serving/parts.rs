@@ -15,9 +15,9 @@ use crate::{
         },
         managed::{self, spec_login},
         part::{Concern, PartPlan, Wave},
-        role, twin,
+        role, twin, versions,
     },
-    model::{ReplicaName, Role},
+    model::{ReplicaName, Role, Writers},
 };
 
 #[derive(PartialEq, Eq)]
@@ -180,10 +180,23 @@ fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {
 }
 
 fn group_role(view: &View<'_>, record: &mut Election) -> PartPlan {
-    let role = role::to_record(view.observation);
-    if role == record.role {
-        return PartPlan::default();
+    let observation = view.observation;
+    let is_restoring = restore::is_new(observation) && observation.running_cutover().is_none();
+    let problem = versions::problem(observation).filter(|_| !is_restoring);
+    let plan = PartPlan::default().waits(Concern::OtherVersion, problem);
+    let role = role::to_record(observation);
+    // The order to reopen counts only while the old role is recorded.
+    let is_reopening = role::is_reopening(observation);
+    let is_closed = observation.has_lasting_fence()
+        || observation.routed.writers == Writers::Readers
+        || versions::name_to_take(observation).is_some();
+    if role == record.role || is_reopening && is_closed {
+        return plan;
     }
     record.role = role;
-    PartPlan::work(role::event(view.observation))
+    let readers = observation.members().map(|(name, ..)| name);
+    let readers = readers.filter(|name| is_reopening && *name != view.record.primary());
+    let ends = readers.map(|name| Step::EndSessions { replica: name.clone() });
+    PartPlan { work: Vec::from_iter(role::event(observation)), ..plan }
+        .wave(Wave::EndSessions, ends)
 }

@@ -4,7 +4,7 @@
 use super::{Check, UpgradeObservation, observation::Participant, view::UpgradeView};
 use crate::{
     decide::diagnose::list,
-    model::{DatabaseName, managed::ObjectKind, name::is_same, upgrade::AGENT_JOBS},
+    model::{DatabaseName, LoginName, managed::ObjectKind, name::is_same, upgrade::AGENT_JOBS},
 };
 
 /// Most jobs that a message names.
@@ -35,6 +35,7 @@ pub fn of_fields(
         )));
     }
     problems.extend(other_fields(observation, production, stage));
+    problems.extend(shared_connection_secrets(observation, production, stage));
     problems.extend(other_sa_password(observation, production, stage));
     problems
 }
@@ -48,8 +49,6 @@ fn other_fields(
 ) -> Option<String> {
     let takes_name = stage.objects.stage_of.as_ref()?.database.is_some();
     let allowed = &observation.desired.allowed_differences;
-    // The upgrade copies a login that the stage does not list, and its users come with the data.
-    let is_login = |entry: &str| production.objects.passwords.keys().any(|it| it.as_str() == entry);
     let mut differing = Vec::new();
     let mut places = Vec::new();
     for (field, entries) in &production.objects.fields {
@@ -61,10 +60,18 @@ fn other_fields(
         let others = entries.iter().filter(|(entry, hash)| {
             match of_stage.and_then(|entries| entries.get(*entry)) {
                 Some(its) => its != *hash,
-                None => field != "logins" || !is_login(entry),
+                // The upgrade copies such a login, and its users come with the data.
+                None => field != "logins",
             }
         });
-        let Some(names) = list(others.map(|(entry, _)| entry)) else { continue };
+        let mut names: Vec<_> = others.map(|(entry, _)| entry.clone()).collect();
+        if field == "logins" && !leaves_application_behind(observation, production) {
+            let secrets = &stage.objects.connection_secrets;
+            let of_production = production.objects.connection_secrets.iter();
+            let others = of_production.filter(|(login, name)| secrets.get(*login) != Some(name));
+            names.extend(others.map(|(login, _)| format!("connectionSecret of {login}")));
+        }
+        let Some(names) = list(names) else { continue };
         let names = if names.is_empty() { names } else { format!(" ({names})") };
         differing.push(field);
         places.push(format!("spec.{field}{names}"));
@@ -76,6 +83,36 @@ fn other_fields(
         production.name,
         list(places)?,
         list(differing)?
+    )))
+}
+
+/// Whether the old application is meant to stay on the old version, because the name by which it
+/// connects does not move.
+fn leaves_application_behind(observation: &UpgradeObservation, production: &Participant) -> bool {
+    let name = production.objects.stage_of.as_ref().and_then(|it| it.database.as_ref());
+    observation.production.endpoint.is_some()
+        && observation.desired.database.as_ref() != Some(name.unwrap_or(&production.name))
+}
+
+/// A connection Secret that both groups name gets the new name, and so would the old application.
+fn shared_connection_secrets(
+    observation: &UpgradeObservation,
+    production: &Participant,
+    stage: &Participant,
+) -> Option<String> {
+    let is_wrong = leaves_application_behind(observation, production)
+        && !observation.desired.allowed_differences.contains("logins");
+    let name = observation.desired.database.as_ref().filter(|_| is_wrong)?;
+    let of_stage = stage.objects.connection_secrets.iter();
+    let shared = of_stage.filter(|(_, secret)| {
+        production.objects.connection_secrets.values().any(|its| its == *secret)
+    });
+    let logins = list(shared.map(|(login, _)| login))?;
+    Some(Check::SpecDiffers.says(format_args!(
+        "a connection Secret of both groups would lead the old application to {name}-rw, and so \
+         into the new schema; in {}, give login {logins} another connectionSecret, or, if the old \
+         application may write there, add logins to spec.allowedDifferences",
+        stage.name
     )))
 }
 
@@ -149,9 +186,15 @@ fn object_problems(production: &Participant, stage: &Participant) -> Vec<String>
              production's spec.databases with masterKeyPasswordSecret"
         )));
     }
-    // A copied login has production's password until its Secret changes.
+    // A copied login has production's password until its Secret changes. A stage's connection
+    // Secret follows the generated password of production's.
+    let is_generated = |group: &Participant, login: &LoginName| {
+        let password = group.objects.passwords.get(login).map(|(secret, _)| secret);
+        password == group.objects.connection_secrets.get(login)
+    };
     let others = stage.objects.passwords.iter().filter(|(login, secret)| {
         stage.objects.stage_of.is_some()
+            && !(is_generated(stage, login) && is_generated(production, login))
             && production.objects.passwords.get(*login).is_some_and(|its| its != *secret)
     });
     if let Some(logins) = list(others.map(|(login, _)| login)) {

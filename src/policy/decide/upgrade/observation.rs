@@ -157,6 +157,12 @@ pub struct ObjectSummary {
     /// The Secrets of `spec.logins`, each with its key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub passwords: BTreeMap<LoginName, (String, String)>,
+    /// The connection Secrets of `spec.logins`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub connection_secrets: BTreeMap<LoginName, String>,
+    /// `status.backup.continuesPredecessor`
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continues_predecessor: bool,
     /// A hash of each value of the spec that a stage has to share, by field and entry.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fields: BTreeMap<String, BTreeMap<String, String>>,

@@ -309,6 +309,11 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
     }
     problems.extend(other_version(production, copy, field));
     problems.extend(other_logins(production, copy));
+    let restores = if copy.objects.stage_of.is_some() && copy.recoverable.is_some() {
+        "; if the stage has restored that from backups, use a stage of another name"
+    } else {
+        ""
+    };
     let foreign = copy
         .facts
         .iter()
@@ -317,7 +322,7 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
         problems.push(Check::DatabaseInTheWay.says(format_args!(
             "{field}: {name} already has a database {database}, but must receive production's; \
              delete group {} and its volumes, or remove the database from its availability group \
-             and drop it",
+             and drop it{restores}",
             copy.name
         )));
     }

@@ -1,0 +1,61 @@
+//! Finds the other versions of a group's database in the watched objects.
+
+use super::{Stores, objects::WatchedService};
+use crate::{
+    api::AvailabilityGroup,
+    decide::observation::{OtherVersion, VersionState},
+    model::{Group, GroupName, GroupRole},
+};
+use std::collections::BTreeMap;
+
+/// The groups whose `spec.stageOf` names this one, and the group that has its database's name.
+pub fn others(stores: &Stores, group: &Group) -> Vec<OtherVersion> {
+    let own = group.name.as_str();
+    let later = stores.groups.within(&group.namespace, |it| it.replaces.iter().any(|it| it == own));
+    let later: Vec<_> = later.iter().filter_map(|it| GroupName::new(&it.name).ok()).collect();
+    let holders = holders(stores, group);
+    let mut names: Vec<_> = later.iter().chain(holders.keys()).collect();
+    names.retain(|name| **name != group.name);
+    names.sort();
+    names.dedup();
+    let version = |name: &GroupName| {
+        let state = match stores.groups.get(&group.namespace, name.as_str()).map(|it| it.parse()) {
+            None => VersionState::Deleted,
+            Some(parsed) => {
+                parsed.and_then(|it| it.0.ok()).as_ref().map_or(VersionState::Unknown, state_of)
+            }
+        };
+        let has_name = holders.get(name).cloned();
+        OtherVersion { name: name.clone(), state, is_later: later.contains(name), has_name }
+    };
+    names.into_iter().map(version).collect()
+}
+
+/// The groups that have a Service of this group's database, each with that database's name.
+fn holders(stores: &Stores, group: &Group) -> BTreeMap<GroupName, GroupName> {
+    let wanted = group.database_name().unwrap_or(&group.name);
+    let services = wanted.client_services();
+    let was_own = |it: &WatchedService| it.previous_group.as_deref() == Some(group.name.as_str());
+    let found =
+        stores.services.within(&group.namespace, |it| services.contains(&it.name) || was_own(it));
+    let holder = |service: &WatchedService| {
+        let (_, holder) = service.owned.group.as_ref()?;
+        Some((GroupName::new(holder).ok()?, service.database.as_ref().unwrap_or(wanted).clone()))
+    };
+    found.iter().filter_map(|service| holder(service)).collect()
+}
+
+pub fn state_of(group: &AvailabilityGroup) -> VersionState {
+    let Some(status) = &group.status else { return VersionState::Unknown };
+    let cutover = status.election.as_ref().and_then(|it| it.cutover.as_ref());
+    let cutover = cutover.filter(|it| it.opened.is_none());
+    let has_looked = group.spec.restore_from.is_none() || status.restored.is_some();
+    match status.role {
+        Some(GroupRole::Stage | GroupRole::Retired | GroupRole::Clone) => VersionState::Offline,
+        _ if cutover.is_some_and(|it| it.retired) => VersionState::Offline,
+        _ if cutover.is_some() => VersionState::Restoring,
+        _ if group.is_online() => VersionState::Online,
+        Some(_) if has_looked && status.primary.is_some() => VersionState::Empty,
+        _ => VersionState::Unknown,
+    }
+}
