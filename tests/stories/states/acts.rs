@@ -42,6 +42,12 @@ pub enum Act {
     RestoreEtcd,
     /// Restores the volumes of the primary from a snapshot, and no others.
     RestoreOneVolume,
+    /// Deletes the stage and its upgrade together.
+    RevertCommit,
+    /// Loses the namespace with its volumes, and applies Git again.
+    LoseEverything,
+    /// Restores the volumes and every object from a snapshot, without any status.
+    RestoreWithoutStatus,
     Remove(String),
 }
 
@@ -91,6 +97,11 @@ impl Act {
         let fields = spec.as_object().unwrap().keys().filter(is_optional);
         let plain = Self::iter().filter(|act| !matches!(act, Self::Remove(_)));
         plain.chain(fields.cloned().map(Self::Remove)).collect()
+    }
+
+    /// Whether it concerns all manifests of an upgrade, so that `git.rs` carries it out.
+    pub fn needs_git(&self) -> bool {
+        matches!(self, Self::RevertCommit | Self::LoseEverything | Self::RestoreWithoutStatus)
     }
 
     /// Returns whether the act itself has destroyed every copy.
@@ -147,9 +158,12 @@ impl Act {
                 stage.pass(seconds(10)).await;
                 stage.replace_pod(&primary, Volumes::Restored(&snapshot));
             }
-            Self::DeleteUpgrade => remove("rollingupgrades", "shop-v2"),
+            Self::DeleteUpgrade => remove("rollingupgrades", "orders-v2"),
+            Self::RevertCommit | Self::LoseEverything | Self::RestoreWithoutStatus => {
+                unreachable!("it needs Git")
+            }
             Self::AbortUpgrade => {
-                stage.plane.api.change("person", "rollingupgrades", "shop", "shop-v2", |it| {
+                stage.plane.api.change("person", "rollingupgrades", "shop", "orders-v2", |it| {
                     it["spec"]["abort"] = true.into()
                 });
             }

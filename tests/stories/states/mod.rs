@@ -5,6 +5,7 @@
 //! state or the act, it plays all of their cases.
 
 pub mod acts;
+mod git;
 mod scene;
 
 use crate::stage::{budget, in_a_world_of_its_own};
@@ -25,8 +26,8 @@ fn cases() -> Vec<(State, Act)> {
 }
 
 async fn play(state: State, act: &Act) {
-    let scene = Box::pin(Scene::enter(state)).await;
-    let is_lost = Box::pin(act.on(scene.stage(), &scene.group)).await;
+    let mut scene = Box::pin(Scene::enter(state)).await;
+    let is_lost = Box::pin(scene.act(act)).await;
     Box::pin(scene.watch()).await;
     if is_lost {
         return scene.admits_the_loss();

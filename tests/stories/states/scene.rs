@@ -1,6 +1,9 @@
 //! Brings a group into a state, and out of it again.
 
-use super::acts::{self, Act, is_true, tend_volumes};
+use super::{
+    acts::{self, Act, is_true, tend_volumes},
+    git::{self, CONNECTION_SECRET, Git},
+};
 use crate::{
     imports::{self, source::Source},
     objects, recovery,
@@ -10,9 +13,11 @@ use crate::{
         condition_of, dba,
         oracle::{ADD_JOB, where_jobs_run},
         seconds,
+        snapshots::Including,
         upgrade::{SCRIPT, SLOTS},
     },
     twins::regions::Regions,
+    upgrades::printed,
     world::bucket::Bucket,
 };
 use quorate::decide::observation::upgrade::UpgradeStep;
@@ -22,6 +27,9 @@ use strum::{IntoEnumIterator as _, VariantArray};
 
 /// The longest time until a group is well again.
 const BOUND: Duration = Duration::from_secs(1_200);
+
+/// What the application writes in two log backup intervals.
+const MAX_ROWS_WITHOUT_BACKUP: usize = 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, strum::EnumIter)]
 pub enum State {
@@ -61,8 +69,9 @@ impl State {
     }
 
     pub fn allows(self, act: &Act) -> bool {
-        !matches!(act, Act::DeleteUpgrade | Act::AbortUpgrade)
-            || matches!(self, Self::ProductionIn(_))
+        let is_of_upgrade =
+            matches!(act, Act::DeleteUpgrade | Act::AbortUpgrade) || act.needs_git();
+        !is_of_upgrade || matches!(self, Self::ProductionIn(_))
     }
 
     fn setup(self) -> Setup {
@@ -72,7 +81,15 @@ impl State {
         });
         let backup = recovery::setup(0).desired["spec"]["backup"].clone();
         match self {
-            Self::ProductionIn(_) | Self::StageIn(_) => setup,
+            Self::ProductionIn(_) | Self::StageIn(_) => setup.spec(|spec| {
+                spec["backup"] = backup;
+                spec["restoreFrom"] = json!({ "orCreate": true });
+                spec["logins"] = json!([{
+                    "name": "shop", "connectionSecret": CONNECTION_SECRET,
+                    "passwordSecret": { "name": "shop-db", "key": "password" },
+                    "databases": [{ "name": "orders", "roles": ["db_datareader", "db_datawriter"] }],
+                }]);
+            }),
             Self::Import(_) => imports::joining(imports::importing(setup)),
             _ => imports::joining(setup).spec(|spec| spec["backup"] = backup),
         }
@@ -94,10 +111,8 @@ impl State {
     pub fn spec(self) -> Value {
         let mut spec = self.setup().desired["spec"].clone();
         self.change(&mut spec);
-        match self {
-            Self::Leader | Self::Follower => spec["twin"] = json!({}),
-            Self::StageIn(_) => drop(spec.as_object_mut().unwrap().remove("failover")),
-            _ => {}
+        if matches!(self, Self::Leader | Self::Follower) {
+            spec["twin"] = json!({});
         }
         spec
     }
@@ -117,7 +132,10 @@ pub struct Scene {
     writer: Option<Writer>,
     source: Option<Source>,
     has_tail: Cell<bool>,
-    _bucket: Option<Bucket>,
+    bucket: Option<Bucket>,
+    git: Option<Git>,
+    /// After the loss of the namespace: whether the bucket has writes of the new version.
+    disaster: Option<bool>,
 }
 
 async fn comes_to(stage: &Stage, kind: &str, reason: &str) {
@@ -157,7 +175,9 @@ impl Scene {
             writer: None,
             source: None,
             has_tail: Cell::new(false),
-            _bucket: None,
+            bucket: None,
+            git: None,
+            disaster: None,
         };
         scene.spec = scene.stage().object_of(group)["spec"].clone();
         scene
@@ -176,7 +196,7 @@ impl Scene {
         }
         let mut scene = Self {
             writer,
-            _bucket: Some(bucket),
+            bucket: Some(bucket),
             ..Self::new(state, World::One(stage.into()), "orders")
         };
         scene.stage().change(|spec| state.change(spec));
@@ -203,7 +223,7 @@ impl Scene {
         let writer = Some(twins.east.client(1, seconds(5)));
         has_a_past(&twins.east).await;
         let group = if state == State::Leader { twins.east.name() } else { twins.west.name() };
-        Self { writer, _bucket: Some(bucket), ..Self::new(state, World::Two(twins.into()), &group) }
+        Self { writer, bucket: Some(bucket), ..Self::new(state, World::Two(twins.into()), &group) }
     }
 
     async fn import(state: State, phase: ImportPhase) -> Self {
@@ -229,23 +249,53 @@ impl Scene {
 
     async fn upgrade(state: State, step: UpgradeStep, group: &str) -> Self {
         let fails = matches!(step, UpgradeStep::RollingBack | UpgradeStep::RolledBack);
-        let (stage, user) =
-            Stage::staged(state.setup(), if fails { "SELECT 1;" } else { SCRIPT }).await;
-        user.stop().await;
+        let stage = Stage::empty(state.setup());
+        let bucket = recovery::open_bucket(&stage);
+        printed::give_password(&stage);
+        printed::start(&stage).await;
+        recovery::says(&stage, "Recoverable", "Continuous", 90).await;
         has_a_past(&stage).await;
-        let writer = Some(stage.user(2, seconds(2)));
-        stage.upgrade(|spec| {
-            let retire = if step == UpgradeStep::Soaking { "Manual" } else { "Automatic" };
-            spec["approvals"] = json!({ "retire": retire });
-            if step == UpgradeStep::Rehearsing {
-                spec["rehearsal"] = "First".into();
-            }
-        });
+        let writer = Some(git::application(&stage, 2));
+        let mut git = Git::print(&stage, if fails { "SELECT 1;" } else { SCRIPT }).await;
+        let [group_of_stage, upgrade] = &mut git.manifests;
+        let retire = if step == UpgradeStep::Soaking { "Manual" } else { "Automatic" };
+        upgrade["spec"]["approvals"] = json!({ "retire": retire });
+        if step == UpgradeStep::Rehearsing {
+            upgrade["spec"]["rehearsal"] = "First".into();
+        }
+        stage.plane.api.kubectl_apply(group_of_stage).unwrap();
+        stage.until("the stage is Ready", seconds(120), |it| it.is_whole(SLOTS[1].0)).await;
+        git.apply(&stage);
         // There is no record before Preflight has passed.
         if step != UpgradeStep::Preflight {
             stage.check(stage.comes_to(&step.to_string()).await, "the step was skipped");
         }
-        Self { writer, ..Self::new(state, World::One(stage.into()), group) }
+        let world = World::One(stage.into());
+        Self { writer, bucket: Some(bucket), git: Some(git), ..Self::new(state, world, group) }
+    }
+
+    /// Returns whether the act itself has destroyed every copy.
+    pub async fn act(&mut self, act: &Act) -> bool {
+        if !act.needs_git() {
+            return act.on(self.stage(), &self.group).await;
+        }
+        if *act == Act::RevertCommit {
+            Git::revert(self.stage());
+            return false;
+        }
+        // The application is in the namespace, too.
+        let stopped = self.writer.take().unwrap().stop();
+        let stage = self.stage();
+        stopped.await;
+        if *act == Act::LoseEverything {
+            let git = self.git.as_ref().unwrap();
+            self.disaster = Some(git.lose_everything(stage, self.bucket.as_ref().unwrap()).await);
+        } else {
+            let snapshot = stage.snapshot();
+            stage.delete_namespace().await;
+            stage.restore_namespace(&snapshot, Including { status: false, pods: true });
+        }
+        false
     }
 
     pub fn stage(&self) -> &Stage {
@@ -266,9 +316,8 @@ impl Scene {
     /// The cluster and the group that users reach now.
     fn serving(&self) -> (&Stage, String) {
         let stage = self.stages()[0];
-        let traffic = stage.plane.api.find("services", "shop", "shop").unwrap_or_default();
-        let is_switched = traffic["spec"]["selector"]["app"] == SLOTS[1].1;
-        (stage, if is_switched { SLOTS[1].0.into() } else { stage.name() })
+        let holder = self.git.as_ref().and_then(|_| stage.holder_of_name());
+        (stage, holder.unwrap_or_else(|| stage.name()))
     }
 
     /// The minute after the act.
@@ -281,7 +330,7 @@ impl Scene {
             let places = where_jobs_run(&self.stages()).await;
             stage.check(places.len() <= 1, &format!("jobs run on {places:?}"));
         }
-        if let Some(why) = stage.hides_a_risk(&self.group) {
+        if let Some(why) = stage.hides_a_risk(&self.group).or_else(|| stage.upgrade_misleads()) {
             stage.fail(&why);
         }
     }
@@ -319,6 +368,9 @@ impl Scene {
             tend_volumes(stage, &self.group);
             self.tend_import().await;
             self.tend_upgrade();
+            if let Some(git) = &self.git {
+                git.tend(stage).await;
+            }
             let (serving, group) = self.serving();
             acts::tend_agent(serving, &group);
             Box::pin(dba::drop_blocking_copy(stage)).await;
@@ -346,11 +398,11 @@ impl Scene {
         let stage = self.stage();
         let upgrade = stage.rolling_upgrade();
         if stage.step() == "Soaking" {
-            let mut spec = upgrade["spec"].clone();
-            spec["approved"] = json!(["Retire"]);
-            stage.upgrade(|own| *own = spec);
+            stage.plane.api.change("person", "rollingupgrades", "shop", "orders-v2", |it| {
+                it["spec"]["approved"] = json!(["Retire"])
+            });
         } else if is_true(&upgrade, "Stalled") && upgrade["status"]["record"]["switching"] != true {
-            stage.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);
+            stage.plane.api.remove("person", "rollingupgrades", "shop", "orders-v2", None);
         }
     }
 
@@ -373,14 +425,24 @@ impl Scene {
     pub async fn audit(mut self) {
         let writer = self.writer.take();
         let (stage, group) = self.serving();
-        let writer = writer.unwrap_or_else(|| stage.client(3, seconds(2)));
+        if let Some(has_new) = self.disaster {
+            stage.check(!has_new || group == SLOTS[1].0, "the old version has the users");
+            // Only the rows since the last log backup are lost.
+            let rows = stage.rows_of(&stage.primary_of(&group)).await;
+            stage
+                .check(stage.ledger.accept_loss(&rows) <= MAX_ROWS_WITHOUT_BACKUP, "rows are lost");
+        }
+        let writer = writer.unwrap_or_else(|| match self.git {
+            Some(_) => git::application(stage, 3),
+            None => stage.client(3, seconds(2)),
+        });
         let before = stage.ledger.acknowledged();
         stage.until("users write", seconds(60), |it| it.ledger.acknowledged() > before).await;
         writer.stop().await;
         let primary = stage.primary_of(&group);
         // No backup has jobs, and that import had no instance yet.
         let is_new = matches!(self.state, State::Restoring | State::Import(ImportPhase::Restoring));
-        if is_new {
+        if is_new || self.disaster.is_some() {
             stage.as_administrator(&primary, ADD_JOB).await.unwrap();
         }
         if group != stage.name() {

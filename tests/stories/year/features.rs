@@ -105,7 +105,7 @@ impl Year<'_> {
         let kept =
             ["twin", "backup", "restoreFrom", "importFrom"].map(|field| Act::Remove(field.into()));
         let restores = [Act::RestoreEtcd, Act::RestoreOneVolume];
-        all.retain(|act| !kept.contains(act) && !restores.contains(act));
+        all.retain(|act| !kept.contains(act) && !restores.contains(act) && !act.needs_git());
         let act = self.random.fork("act").pick(&all).clone();
         self.count(&format!("{act:?}"), 1);
         act.on(stage, &group).await;

@@ -336,7 +336,8 @@ async fn year(seed: u64) -> Counts {
     let mut year = Year::new(&stage, None, bucket, random, seed);
     Box::pin(year.live()).await;
     if seed % 5 == 4 || year.random.chance(20) {
-        Box::pin(year.upgrade()).await;
+        // The CA of a recorded release cannot sign for a stage.
+        Box::pin(year.upgrade(seed % 5 != 2)).await;
     }
     year.counts
 }

@@ -2,8 +2,13 @@
 
 use super::{Year, wait};
 use crate::stage::{
-    Stage, clients::direct, condition_of, seconds, upgrade::SCRIPT, worker::Worker,
+    Stage,
+    clients::direct,
+    condition_of, seconds,
+    upgrade::{SCRIPT, with_application},
+    worker::Worker,
 };
+use quorate::cli::print_upgrade::UpgradeArguments;
 use serde_json::{Value, json};
 
 /// Runs a batch on the primary.
@@ -153,33 +158,23 @@ impl Year<'_> {
 
     /// A staged upgrade with a fault in it. If it succeeds, its manifest is applied again
     /// afterwards.
-    pub(super) async fn upgrade(&mut self) {
+    pub(super) async fn upgrade(&mut self, keeps_name: bool) {
         let stage = self.stage;
         stage.plane.history.note("year", "Upgrade");
-        stage.with(
-            ("v1", "ConfigMap"),
-            ("shop", "shop-v2-sql"),
-            ("data", json!({ "01.sql": SCRIPT })),
-        );
         ["shop-v1", "shop-v2"].iter().for_each(|service| stage.application(service, 1));
-        let mut spec = stage.spec();
-        spec["databases"] = json!([]);
-        spec.as_object_mut().unwrap().remove("restoreFrom");
-        spec.as_object_mut().unwrap().remove("importFrom");
-        stage.with(
-            ("quorate.dev/v1alpha1", "AvailabilityGroup"),
-            ("shop", "orders-v2"),
-            ("spec", spec),
-        );
+        let wanted = UpgradeArguments { no_database: !keeps_name, ..with_application() };
+        let [group, mut upgrade] = stage.printed_automatic(wanted).await;
+        let script = json!({ "01.sql": SCRIPT });
+        stage.with(("v1", "ConfigMap"), ("shop", "orders-v2-sql"), ("data", script));
+        stage.plane.api.kubectl_apply(&group).unwrap();
         wait(stage, "the stage is Ready", |stage| stage.is_whole("orders-v2")).await;
         let user = stage.user(self.next(), seconds(1));
         let worker = Worker::start(stage, "orders-v2", None);
         // Nobody approves it, so the stage is open until the time is over.
         let switch = if self.random.chance(40) { "Manual" } else { "Automatic" };
-        stage.upgrade(|spec| {
-            spec["approvals"] = json!({ "switch": switch });
-            spec["readOnly"]["maximumSeconds"] = 90.into();
-        });
+        upgrade["spec"]["approvals"] = json!({ "switch": switch });
+        upgrade["spec"]["readOnly"]["maximumSeconds"] = 90.into();
+        stage.plane.api.kubectl_apply(&upgrade).unwrap();
         stage.pass(self.random.between(seconds(1), seconds(40))).await;
         match self.random.below(3) {
             0 => drop(stage.kill(&stage.primary())),
@@ -190,9 +185,9 @@ impl Year<'_> {
         worker.accounts(stage).await;
         self.count(&format!("Upgrade{}", stage.step()), 1);
         if stage.step() == "Succeeded" {
-            stage.plane.api.remove("person", "rollingupgrades", "shop", "shop-v2", None);
+            stage.plane.api.remove("person", "rollingupgrades", "shop", "orders-v2", None);
             stage.pass(seconds(10)).await;
-            stage.upgrade(|_| {});
+            stage.plane.api.kubectl_apply(&upgrade).unwrap();
             stage.pass(seconds(60)).await;
             stage.accounts_of(&[stage.primary_of("orders-v2")]).await;
         }
