@@ -3435,8 +3435,9 @@ spec:
                     type: string
                   reinstate:
                     description: |-
-                      Makes a group of role Retired or Clone production, so that its Agent jobs run. Copy
-                      `status.election.role.since`; any other value has no effect.
+                      Makes a group of role Retired or Clone production: its Agent jobs run, and the fence of an
+                      upgrade that no longer exists opens. Copy `status.election.role.since`; any other value has
+                      no effect.
                     format: int64
                     type: integer
                   scripts:
@@ -3871,6 +3872,11 @@ spec:
                     minLength: 1
                     pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                     type: string
+                  expireBackups:
+                    description: |-
+                      After the switch, delete the backups of earlier versions in this group's store once they are
+                      older than `spec.backup.retentionDays`. Default: false, which keeps them for ever.
+                    type: boolean
                   group:
                     description: Production's `AvailabilityGroup`. It need not exist after the switch.
                     maxLength: 40
@@ -5043,6 +5049,11 @@ spec:
               backup:
                 description: What can be restored. Absent without `spec.backup`.
                 properties:
+                  continuesPredecessor:
+                    description: |-
+                      True while the group lacks its first full backup after an upgrade, and its log backups
+                      continue those of the previous version, so that new writes can be restored.
+                    type: boolean
                   drill:
                     description: The last drill (restore test).
                     properties:
@@ -5131,9 +5142,9 @@ spec:
                     description: The current backup line.
                     type: string
                   lines:
-                    description: >-
-                      The ten most recently written backup lines in the group's folder. Up to an hour
-                      old.
+                    description: |-
+                      The ten most recently written backup lines in the group's folder, and ten of the groups that
+                      had the users before it. Up to an hour old.
                     items:
                       description: "A backup line: one history of the databases, written by one group."
                       properties:
@@ -5144,6 +5155,9 @@ spec:
                         from:
                           description: Time of the line's first backup. Absent for the group's own line.
                           format: date-time
+                          type: string
+                        group:
+                          description: The earlier version that wrote the line. Absent for a line of this group's name.
                           type: string
                         name:
                           description: Line name, for `restoreFrom.line`.
@@ -5486,6 +5500,9 @@ spec:
                         description: When the primary had recovered every database.
                         format: int64
                         type: integer
+                      retired:
+                        description: Whether that line is the group's own, and records that users had left it.
+                        type: boolean
                       seconds:
                         description: "How long the restore took, in seconds. For an import: its last backups."
                         format: int64
@@ -5672,6 +5689,16 @@ spec:
                         - Retired
                         - Clone
                         type: string
+                      reopened:
+                        description: >-
+                          Set if a person has let writers back in after an upgrade had moved them to
+                          another group.
+                        type: boolean
+                      replaced:
+                        description: >-
+                          Set if its users were on another group already when it was created, restored or
+                          started.
+                        type: boolean
                       since:
                         description: When the group got it, in Unix seconds.
                         format: int64

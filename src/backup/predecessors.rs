@@ -69,8 +69,26 @@ pub(super) async fn find_chain(
         Ok(found) => return Ok(Ok(RestoreChain::of(&own.group, found))),
         Err(why) => missing(own, why),
     };
+    if let Some((_, Some(left))) = history.first()
+        && moment.is_some_and(|moment| moment > *left)
+    {
+        let why = format!(
+            "users left that group at {left}, so its later backups lack their writes. To fix: \
+             restore from the group that has replaced it, or choose that time or earlier"
+        );
+        return Ok(Err(missing(own, why)));
+    }
     // The eras of twins are counted for each version.
-    let earlier = if era.is_none() { list(own, history).await? } else { Vec::new() };
+    let listed = if era.is_none() { list(own, history).await } else { Ok(Vec::new()) };
+    let earlier = match listed {
+        // The key may lack the right to read another group's folder.
+        Err(error) if !error.is_transient => {
+            return Ok(Err(format!(
+                "{why}. The backups of earlier versions cannot be read: {error}"
+            )));
+        }
+        listed => listed?,
+    };
     let mut later_group = &own.group;
     let mut later_archive = archive;
     for version in &earlier {

@@ -26,6 +26,7 @@ use crate::{
             BackupFault, BackupReport, JobOutcome, JobResult, REPORT_INTERVAL, RESTORED, Restore,
             Source, SqlAddress, WAITS,
         },
+        line::Line,
     },
     sql::{
         backup::{
@@ -52,6 +53,8 @@ pub(super) struct RestoreWork<'a> {
     credentials: BTreeSet<String>,
     /// Whether this restores the group's own last state, from a line that users had left.
     is_retired: bool,
+    /// When users left the group whose last state is restored. Later backups have no later data.
+    frozen_since: Option<Timestamp>,
     /// Set when restoring on a follower twin: the counter in the name of the distributed AG
     /// (`quorate_twin_<n>`) that the restored databases will join.
     link: Option<i64>,
@@ -100,7 +103,18 @@ async fn round(
         .filter_map(|sources| sources.first())
         .any(|source| source.line.is_some());
     if !backups.lines.have_backups() && order.or_create && !names_line {
-        return Ok(JobOutcome::NothingToRestore);
+        // A stage stays empty anyway.
+        let begins_empty = order.group == pod.order.group && pod.order.predecessor.is_none();
+        let owner = pod.order.owner.as_ref().filter(|_| begins_empty);
+        let Some(left) = owner.and_then(|owner| backups.lines.left(&owner.namespace)) else {
+            return Ok(JobOutcome::NothingToRestore);
+        };
+        let message = format!(
+            "an upgrade moved the users of {} to another group at {left}, and its backups are \
+             gone. To fix: delete this group; to begin empty, apply it without spec.restoreFrom",
+            order.group
+        );
+        return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
     let work = RestoreWork::new(pod, order, &backups).await?;
     let ended = match order.on_all_replicas {
@@ -125,6 +139,7 @@ impl<'a> RestoreWork<'a> {
             pod,
             credentials: BTreeSet::from([credential(&order.group)]),
             is_retired: false,
+            frozen_since: None,
             link: order.link,
             on_all_replicas: order.on_all_replicas,
             replays: Vec::new(),
@@ -163,16 +178,16 @@ impl<'a> RestoreWork<'a> {
                 Err(why) => work.without_chain.push((name.clone(), why)),
             }
             let newest = history.first().and_then(|(line, _)| backups.lines.get(line));
-            work.is_retired |= backups.group == pod.order.group
-                && source.moment.is_none()
-                && newest.is_some_and(|line| line.retired().is_some());
+            let retired = newest.and_then(Line::retired).filter(|_| source.moment.is_none());
+            work.is_retired |= backups.group == pod.order.group && retired.is_some();
+            work.frozen_since = work.frozen_since.or(retired);
         }
         Ok(work)
     }
 
     pub fn result(&self, began: Instant) -> JobResult {
-        let moment: Option<Timestamp> =
-            self.replays.iter().map(|replay| *replay.moment.lock()).min();
+        let moments = self.replays.iter().map(|replay| *replay.moment.lock());
+        let moment = moments.chain(self.frozen_since).min();
         let moment = second(moment.unwrap_or_else(|| (self.pod.world.now)()));
         let line =
             self.replays.iter().max_by_key(|replay| replay.plan.moment).and_then(Replay::line);

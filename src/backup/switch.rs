@@ -84,7 +84,9 @@ pub(super) async fn expire_backups(
     let newest = history.first().and_then(|(line, _)| own.lines.get(line)?.last_written());
     let Some(newest) = newest.filter(|_| may_delete) else { return };
     let mut failure = None;
-    for version in earlier {
+    // The history of a copy leads into the namespace of its original.
+    let namespace = own.pod.order.owner.as_ref().map(|owner| &owner.namespace);
+    for version in earlier.iter().filter(|it| Some(&it.namespace) == namespace) {
         let group = &version.backups.group;
         match Box::pin(expire_version(shared, version, newest)).await {
             Ok(0) => {}

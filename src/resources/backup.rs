@@ -185,7 +185,6 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         predecessor: group
             .stage_of
             .as_ref()
-            .filter(|_| matches!(task, PodTask::Stream(_)))
             .map(|it| PredecessorOrder { group: it.group.clone(), expires: it.expires_backups }),
     };
     (order, secret_volume("passwords", &secret, &keys))

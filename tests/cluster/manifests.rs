@@ -480,6 +480,10 @@ fn jobs_and_data_loss_are_asked_for_by_those_who_have_the_right() {
         &with("stageOf", json!({ "group": "theirs", "database": "theirs" })),
         "permission to get secrets",
     );
+    is_refused(
+        &with("stageOf", json!({ "group": "theirs", "expireBackups": true })),
+        "permission to get secrets",
+    );
     let forced = json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "Failover", "metadata": { "name": "f", "namespace": NAMESPACE },
         "spec": {

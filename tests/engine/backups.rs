@@ -57,7 +57,7 @@ pub async fn until_any(instances: &Instances, i: u32, sql: &str) -> Result<(), S
 }
 
 /// A value of the last backup that an instance has taken.
-async fn of_last(instances: &Instances, i: u32, column: &str) -> Result<String, String> {
+pub async fn of_last(instances: &Instances, i: u32, column: &str) -> Result<String, String> {
     let sql = format!(
         "SELECT TOP (1) CAST({column} AS nvarchar(40)) FROM msdb.dbo.backupset ORDER BY \
          backup_set_id DESC;"

@@ -1,6 +1,7 @@
 //! Questions about distributed availability groups, on which staged upgrades depend.
 
 use crate::{
+    backups::{of_last, until_any},
     instances::{Instances, LINK, SHOP, STAGE, group, replica, said},
     questions::{Found, Question, answer, questions, yes_or_no},
 };
@@ -18,7 +19,10 @@ questions! { ABOUT_LINKS;
         "`src/policy/decide/upgrade/observation.rs`: else a staged upgrade never finds both sides level" => rows_of_a_link;
     "Is the other side of a distributed group promoted by FORCE_FAILOVER_ALLOW_DATA_LOSS?" yes,
         "`src/sql/statement/distributed/link.rs`, `promote`" => link_taken_over;
-    "Does that ask for the session key that says who manages the group?" either,
+    "Does its first log backup then begin where the last one of the former leader has ended?" yes,
+        "`src/policy/decide/backup/chain.rs`, `continuing`: else writes after a switch wait for the \
+         first full backup" => log_chain_goes_on;
+    "Does the promotion ask for the session key that says who manages the group?" either,
         "`forced_side_needs_session_key`: either is provided for, the key is always set" => key_of_a_link;
     "Can a secondary of the following side take its copy out of the group, and recover it?" yes,
         "`secondaries_of_forwarders_leave`; `src/sql/statement/distributed/lent.rs`: else there \
@@ -160,6 +164,20 @@ async fn link_taken_over(instances: &Instances) -> Found {
         sleep(Duration::from_secs(1)).await;
     }
     answer(false, format!("no, after a minute it is {:?}", instances.state_in(2, LINK).await?))
+}
+
+async fn log_chain_goes_on(instances: &Instances) -> Found {
+    linked(instances).await?;
+    let log = "BACKUP LOG [shop] TO DISK = N'NUL';";
+    instances.person(0, log).await.map_err(said)?;
+    let ended = of_last(instances, 0, "last_lsn").await?;
+    instances.person(0, "CREATE TABLE shop.dbo.after_backup (id int);").await.map_err(said)?;
+    let has_table = "SELECT COUNT(*) FROM shop.sys.tables WHERE name = N'after_backup';";
+    until_any(instances, 2, has_table).await?;
+    instances.take_over().await?;
+    until_any(instances, 2, &format!("{log} SELECT 1;")).await?;
+    let began = of_last(instances, 2, "first_lsn").await?;
+    yes_or_no(began == ended, format!("the one ended at {ended}, the other began at {began}"))
 }
 
 async fn key_of_a_link(instances: &Instances) -> Found {

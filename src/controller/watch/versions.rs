@@ -19,14 +19,22 @@ pub fn others(stores: &Stores, group: &Group) -> Vec<OtherVersion> {
     names.sort();
     names.dedup();
     let version = |name: &GroupName| {
-        let state = match stores.groups.get(&group.namespace, name.as_str()).map(|it| it.parse()) {
-            None => VersionState::Deleted,
-            Some(parsed) => {
-                parsed.and_then(|it| it.0.ok()).as_ref().map_or(VersionState::Unknown, state_of)
-            }
-        };
-        let has_name = holders.get(name).cloned();
-        OtherVersion { name: name.clone(), state, is_later: later.contains(name), has_name }
+        let watched = stores.groups.get(&group.namespace, name.as_str());
+        let object = watched.as_ref().and_then(|it| it.parse()?.0.ok());
+        let unread = if watched.is_some() { VersionState::Unknown } else { VersionState::Deleted };
+        let its_database = object.as_ref().and_then(|it| it.spec.stage_of.clone()?.database);
+        let database = group.database_name().unwrap_or(&group.name);
+        OtherVersion {
+            name: name.clone(),
+            state: object.as_ref().map_or(unread, state_of),
+            is_later: later.contains(name),
+            is_earlier: group
+                .stage_of
+                .as_ref()
+                .is_some_and(|it| it.group == *name || database == name),
+            wants_name: its_database.as_deref() == Some(database.as_str()),
+            has_name: holders.get(name).cloned(),
+        }
     };
     names.into_iter().map(version).collect()
 }
@@ -50,7 +58,11 @@ pub fn state_of(group: &AvailabilityGroup) -> VersionState {
     let cutover = status.election.as_ref().and_then(|it| it.cutover.as_ref());
     let cutover = cutover.filter(|it| it.opened.is_none());
     let has_looked = group.spec.restore_from.is_none() || status.restored.is_some();
+    let recorded = status.election.as_ref().and_then(|it| it.role);
     match status.role {
+        role if recorded.is_some_and(|it| it.reopened && role == Some(it.name)) => {
+            VersionState::Reopened
+        }
         Some(GroupRole::Stage | GroupRole::Retired | GroupRole::Clone) => VersionState::Offline,
         _ if cutover.is_some_and(|it| it.retired) => VersionState::Offline,
         _ if cutover.is_some() => VersionState::Restoring,

@@ -201,11 +201,7 @@ fn begin(observation: &Observation, from: &str) -> Plan {
     let record = Election {
         epoch,
         cloned: Some(Box::new(cloned)),
-        role: Some(RoleRecord {
-            name: GroupRole::Clone,
-            since: observation.at / 1_000,
-            replaced: false,
-        }),
+        role: Some(RoleRecord::new(GroupRole::Clone, observation.at / 1_000)),
         ..Election::first(first, observation.at)
     };
     plan.record(record).announce()

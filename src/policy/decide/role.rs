@@ -50,7 +50,9 @@ pub enum RoleCause {
     LeaderRetired,
     #[strum(to_string = "an upgrade has switched its users to another group")]
     Superseded,
-    #[strum(to_string = "its users had moved to another group before it was created or restored")]
+    #[strum(
+        to_string = "its users were on another version when it was created, restored or started"
+    )]
     Replaced,
 }
 
@@ -126,9 +128,11 @@ fn holds(cause: RoleCause, role: GroupRole, observation: &Observation) -> bool {
             it.fence.is_some() || observation.upgrade_gone && !it.switched
         }),
         RoleCause::RolledBack => fence == Some(FenceState::Lifted),
-        RoleCause::Reinstated => observation.recorded_role().is_some_and(|it| {
-            it.name == role && observation.group.managed.reinstate == Some(it.since)
-        }),
+        RoleCause::Reinstated => {
+            observation.recorded_role().is_some_and(|it| it.name == role)
+                && is_reinstatement_ordered(observation)
+                && (role == Clone || name_in_use(observation).is_none())
+        }
         RoleCause::Forced => {
             let change =
                 observation.record.as_ref().and_then(|it| it.twin.as_ref()?.change.as_ref());
@@ -146,9 +150,14 @@ fn holds(cause: RoleCause, role: GroupRole, observation: &Observation) -> bool {
         }
         RoleCause::Replaced => {
             let is_retired = observation.running_cutover().is_some_and(|it| it.retired);
-            is_beginning(observation)
-                && !is_reopening(observation)
-                && (is_retired || observation.other_versions.iter().any(has_had_the_users))
+            let others = &observation.other_versions;
+            let comes_late =
+                is_beginning(observation) && (is_retired || others.iter().any(has_had_the_users));
+            // Users went back to another version while this group did not exist.
+            let is_abandoned = observation.has_had_databases()
+                && observation.upgrade.is_none()
+                && name_in_use(observation).is_some_and(|it| it.state == VersionState::Reopened);
+            (comes_late || is_abandoned) && !is_reopening(observation)
         }
     }
 }
@@ -164,8 +173,9 @@ pub fn is_beginning(observation: &Observation) -> bool {
 
 fn has_had_the_users(other: &OtherVersion) -> bool {
     match other.state {
-        VersionState::Online | VersionState::Deleted => true,
-        // An earlier version that has the name waits for this group.
+        VersionState::Reopened => true,
+        // An earlier version may have the name only because it came first.
+        VersionState::Online | VersionState::Deleted => other.is_later || !other.is_earlier,
         VersionState::Restoring => other.is_later,
         VersionState::Offline | VersionState::Empty | VersionState::Unknown => false,
     }
@@ -176,14 +186,38 @@ pub fn is_replaced_now(observation: &Observation) -> bool {
     changed(observation).1 == Some(RoleCause::Replaced)
 }
 
-/// Whether a person has ordered a retired group to open again, and no upgrade keeps it closed.
+/// The other version that has the Services of the database's name, and may have users.
+pub fn name_in_use(observation: &Observation) -> Option<&OtherVersion> {
+    let mut others = observation.other_versions.iter();
+    others.find(|it| it.has_name.is_some() && it.state.may_have_users())
+}
+
+/// Whether `spec.serverObjects.reinstate` names the recorded role.
+pub fn is_reinstatement_ordered(observation: &Observation) -> bool {
+    let ordered = observation.group.managed.reinstate;
+    observation.recorded_role().is_some_and(|it| ordered == Some(it.since))
+}
+
+/// Whether a person has ordered a retired group to open again, and nothing keeps it closed.
 pub fn is_reopening(observation: &Observation) -> bool {
-    let is_ordered = observation.recorded_role().is_some_and(|it| {
-        it.name == Retired && observation.group.managed.reinstate == Some(it.since)
-    });
-    is_ordered
+    observation.recorded_role().is_some_and(|it| it.name == Retired)
+        && is_reinstatement_ordered(observation)
         && (observation.upgrade.is_none() || observation.upgrade_gone)
         && observation.running_cutover().is_none()
+        && name_in_use(observation).is_none()
+}
+
+/// Whether a person has dropped the trigger of a retired first version. Its role stays until that
+/// is ordered, too, because its jobs would run.
+fn is_opened_by_hand(observation: &Observation, recorded: RoleRecord) -> bool {
+    let primary = observation.primary().filter(|facts| !facts.databases.is_empty());
+    recorded.name == Retired
+        && !recorded.replaced
+        && primary.is_some_and(|facts| facts.fence.is_none())
+        && observation.upgrade.is_none()
+        && observation.group.stage_of.is_none()
+        && observation.has_had_databases()
+        && twin_state(observation).is_none()
 }
 
 fn twin_state(observation: &Observation) -> Option<TwinState> {
@@ -210,10 +244,19 @@ fn of_leader(observation: &Observation) -> Option<GroupRole> {
 /// What the record has to say. `None`: the first role waits for a fact.
 pub fn to_record(observation: &Observation) -> Option<RoleRecord> {
     let name = of(observation);
-    let new =
-        RoleRecord { name, since: observation.at / 1_000, replaced: is_replaced_now(observation) };
+    let was_retired = observation.recorded_role().is_some_and(|it| it.name == Retired);
+    let cause = changed(observation).1;
+    let new = RoleRecord {
+        replaced: cause == Some(RoleCause::Replaced),
+        reopened: was_retired
+            && matches!(cause, Some(RoleCause::Reinstated | RoleCause::RolledBack)),
+        ..RoleRecord::new(name, observation.at / 1_000)
+    };
     match observation.recorded_role() {
-        Some(recorded) if recorded.name == name => Some(recorded),
+        Some(recorded) if recorded.name == name => {
+            let reopened = recorded.reopened || is_opened_by_hand(observation, recorded);
+            Some(RoleRecord { reopened, ..recorded })
+        }
         Some(_) => Some(new),
         None => {
             let is_unread = observation.group.managed.copies(ObjectKind::Jobs)

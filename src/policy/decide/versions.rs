@@ -19,7 +19,7 @@ pub fn awaited(observation: &Observation) -> Option<&OtherVersion> {
     observation.other_versions.iter().find(is_unknown).filter(|_| waits)
 }
 
-/// Whether the group began after its users had moved to another one.
+/// Whether the group's users were on another version already when it came up.
 pub fn is_replaced(observation: &Observation) -> bool {
     role::of(observation) == GroupRole::Retired
         && (observation.recorded_role().is_some_and(|it| it.replaced)
@@ -33,7 +33,8 @@ pub fn withholds_databases(observation: &Observation) -> bool {
 
 /// Whether users may be on another group, so that this one creates no `-rw` and `-ro`.
 pub fn withholds_services(observation: &Observation) -> bool {
-    role::of(observation) == GroupRole::Retired
+    let is_reopened = observation.recorded_role().is_some_and(|it| it.reopened);
+    role::of(observation) == GroupRole::Retired && !is_reopened
         || awaited(observation).is_some()
         || awaits_stored_role(observation)
 }
@@ -59,14 +60,15 @@ pub fn keeps_name(observation: &Observation) -> bool {
 }
 
 /// The name whose Services this group has to take, and the group that has them. A group that does
-/// not exist may be on its way back, so it loses them only on a person's order.
+/// not exist may be on its way back, so it loses them only to a later version, or on a person's
+/// order.
 pub fn name_to_take(observation: &Observation) -> Option<(&GroupName, &OtherVersion)> {
     let is_ordered = role::is_reopening(observation) && observation.upgrade.is_none();
     observation.other_versions.iter().find_map(|other| {
         let may_take = match other.state {
-            VersionState::Deleted => is_ordered,
+            VersionState::Deleted => is_ordered || other.is_earlier && keeps_name(observation),
             VersionState::Empty | VersionState::Offline => is_ordered || keeps_name(observation),
-            VersionState::Online | VersionState::Restoring | VersionState::Unknown => false,
+            _ => false,
         };
         Some((other.has_name.as_ref().filter(|_| may_take)?, other))
     })
@@ -83,12 +85,12 @@ pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::NewVersionUnknown, message));
     }
     if role::of(observation) != GroupRole::Retired {
-        return None;
+        return conflict(observation).map(|message| (Reason::NameTaken, message));
     }
     if let Some(lost) = lost(observation) {
         return Some((Reason::NewVersionLost, lost));
     }
-    let online = observation.other_versions.iter().find(|it| it.state == VersionState::Online)?;
+    let online = observation.other_versions.iter().find(|it| is_online(it))?;
     let message = format!(
         "the users of this database are on AvailabilityGroup {}, so this group stays empty. To \
          fix: delete it, or create it under another name",
@@ -96,6 +98,25 @@ pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
     );
     let is_empty = observation.has_no_backups_to_restore() && withholds_databases(observation);
     is_empty.then_some((Reason::NameTaken, message))
+}
+
+fn is_online(other: &OtherVersion) -> bool {
+    matches!(other.state, VersionState::Online | VersionState::Reopened)
+}
+
+/// The message of a group that got the users only because it came first.
+fn conflict(observation: &Observation) -> Option<String> {
+    let is_chosen = observation.recorded_role().is_some_and(|it| it.reopened);
+    let is_open = keeps_name(observation) && !is_chosen;
+    let later = observation.other_versions.iter().find(|it| {
+        is_open && it.is_later && it.wants_name && it.has_name.is_none() && is_online(it)
+    })?;
+    Some(format!(
+        "clients write here, although AvailabilityGroup {0} is a later version with data. To fix: \
+         save what only this group has, and delete it, so that {0} gets them; or, if {0} was given \
+         up, delete that",
+        later.name
+    ))
 }
 
 /// The message of a retired group when no version has the users.
@@ -130,5 +151,13 @@ pub fn way_back(observation: &Observation) -> Option<String> {
         return Some(format!("{cost}, see RollingUpgrade {}", upgrade.name));
     }
     let role = observation.recorded_role().filter(|it| it.name == GroupRole::Retired)?;
-    Some(format!("{cost}, set spec.serverObjects.reinstate to {}", role.since))
+    let order = format!("set spec.serverObjects.reinstate to {}", role.since);
+    Some(match role::name_in_use(observation) {
+        Some(OtherVersion { name, .. }) if role::is_reinstatement_ordered(observation) => format!(
+            "spec.serverObjects.reinstate reopens this group as soon as {name} is deleted, without \
+             what users wrote there"
+        ),
+        Some(OtherVersion { name, .. }) => format!("{cost}, delete {name} and {order}"),
+        None => format!("{cost}, {order}"),
+    })
 }

@@ -126,7 +126,7 @@ pub struct PodOrder {
     /// Whether the group's backups need the credential for `store`, so that it has to stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_credential: bool,
-    /// From `spec.stageOf`. Only the backup pod gets it.
+    /// From `spec.stageOf`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predecessor: Option<PredecessorOrder>,
 }

@@ -60,7 +60,21 @@ pub struct RoleRecord {
     pub name: GroupRole,
     /// When the group got it, in Unix seconds.
     pub since: i64,
-    /// Set if the group was created or restored after its users had moved to another one.
+    /// Set if its users were on another group already when it was created, restored or started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replaced: bool,
+    /// Set if a person has let writers back in after an upgrade had moved them to another group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reopened: bool,
+}
+
+impl RoleRecord {
+    pub const fn new(name: GroupRole, since: i64) -> Self {
+        Self { name, since, replaced: false, reopened: false }
+    }
+
+    /// Whether users have left the group, and nobody has opened it again.
+    pub fn is_left(self) -> bool {
+        self.name == GroupRole::Retired && !self.reopened
+    }
 }

@@ -280,7 +280,8 @@ mod tests {
             enables_broker: true,
         };
         // `tests/grammar` would begin a new batch at each comment.
-        let back = script(&store, &group, &[database]).replace("\n-- ", "\n--- ");
+        let back =
+            script(&store, std::slice::from_ref(&group), &[database]).replace("\n-- ", "\n--- ");
         insta::assert_snapshot!(format!("{}\n{back}", there.join("\n")));
     }
 }

@@ -4,6 +4,7 @@ mod chain;
 mod due;
 mod import;
 mod lines;
+mod predecessors;
 mod receipts;
 mod retire;
 mod sets;

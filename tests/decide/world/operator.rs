@@ -153,6 +153,7 @@ impl World {
             upgrade: None,
             twin: Box::default(),
             upgrade_gone: false,
+            other_versions: Vec::new(),
         };
         observation.reject_implausible_epochs();
         observation

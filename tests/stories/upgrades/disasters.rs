@@ -197,12 +197,43 @@ async fn after_a_revert_the_old_group_names_both_ways_on_and_each_works() {
     write_and_save(&stage, 3).await;
     assert_eq!(address(), before);
 
-    // The new version comes back once more, and gets no client.
+    // The new version comes back once more, and is retired.
     stage.plane.api.kubectl_apply(&group).unwrap();
-    let says = |it: &Stage| {
-        let conditions = it.object_of("orders-v2")["status"]["conditions"].to_string();
-        conditions.contains("leads clients to AvailabilityGroup orders;")
-    };
-    stage.until("it names the conflict", seconds(180), says).await;
+    is_retired(&stage, "orders-v2", "ReadOnly").await;
     only_serves(&stage, "orders", "orders-v2").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_order_to_reopen_waits_until_the_new_version_is_gone() {
+    budget(150_000);
+    let stage = printed::with_login(Setup::new(10_986));
+    printed::start(&stage).await;
+    let [_, upgrade] = printed::begin(&stage, of("orders"), SCRIPT).await;
+    comes_to(&stage, &upgrade, "Succeeded").await;
+    stage.plane.api.remove("git", "rollingupgrades", "shop", "orders-v2", None);
+    stage.pass(seconds(20)).await;
+    reinstate(&stage);
+    stage.pass(seconds(30)).await;
+    let message = stage.message("Ready");
+    assert!(message.contains("as soon as orders-v2 is deleted"), "{message}");
+    only_serves(&stage, "orders-v2", "orders").await;
+    stage.plane.api.remove("git", "availabilitygroups", "shop", "orders-v2", None);
+    stage.until("Ready", seconds(60), |stage| stage.is_whole("orders")).await;
+    stage.ledger.goes_back_to("orders");
+    write_and_save(&stage, 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_version_that_nothing_kept_from_opening_does_not_retire_the_new_one() {
+    budget(200_000);
+    let (stage, bucket, [group, _]) = upgraded(10_987).await;
+    lose_namespace(&stage, &bucket).await;
+    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
+    stage.becomes_ready().await;
+    stage.plane.api.kubectl_apply(&group).unwrap();
+    let says = |it: &Stage| it.message("Ready").contains("orders-v2 is a later version with data");
+    stage.until("the conflict is named", seconds(240), says).await;
+    stage.plane.api.remove("person", "availabilitygroups", "shop", "orders", None);
+    stage.until("it is gone", seconds(180), |it| it.of_group("pods", "orders").is_empty()).await;
+    only_serves(&stage, "orders-v2", "orders").await;
 }

@@ -58,7 +58,7 @@ impl Lines {
     ) -> Option<LineNote> {
         let line = self.get(name)?;
         let since = Timestamp::from_second(role.since).ok()?;
-        let is_retired = role.name == GroupRole::Retired;
+        let is_retired = role.is_left();
         if is_retired != line.retired().is_some() {
             // The latest note counts, also if a clock was set back.
             let after_last = line.retirement.map(|last| last.since + SignedDuration::from_secs(1));
@@ -66,14 +66,25 @@ impl Lines {
             return Some(LineNote::Retirement(Retirement { since, is_retired }));
         }
         let group = predecessor.filter(|_| role.name == GroupRole::Production)?;
-        let own = || self.0.values().filter(|it| it.namespace() == line.namespace());
+        // A retired line is of an earlier stage of this name.
+        let history = self.ancestry(Some(line));
+        let is_own = |it: &&Line| {
+            it.namespace() == line.namespace() || history.iter().any(|(name, _)| *name == it.name)
+        };
+        let own = || self.0.values().filter(is_own).filter(|it| it.retired().is_none());
         if own().any(|it| it.predecessor.as_ref().is_some_and(|it| it.group == *group)) {
             return None;
         }
         // A group that was restored since its switch has its role for a shorter time.
-        let began = own().filter(|it| it.retired().is_none()).filter_map(Line::began).min();
+        let began = own().filter_map(Line::began).min();
         let until = began.map_or(since, |began| second(began).min(since));
         Some(LineNote::Predecessor(Predecessor { group: group.clone(), until }))
+    }
+
+    /// When users left the newest line of a namespace. `None`: they did not, or it has none.
+    pub fn left(&self, namespace: &str) -> Option<Timestamp> {
+        let own = self.0.values().filter(|line| line.namespace() == Some(namespace));
+        own.max_by_key(|line| number(line))?.retired()
     }
 
     /// The group that had the users before a history began, and the namespace of both.
@@ -148,7 +159,17 @@ impl Lines {
         named: Option<&str>,
         is_standing: bool,
     ) -> Result<History, String> {
-        let Some(name) = named else { return Ok(self.ancestry(self.meant(owner)?)) };
+        // Who names a retired line, or writes it, knows that it stands still.
+        let whole = |line: Option<&Line>| {
+            let mut history = self.ancestry(line);
+            history.iter_mut().take(1).for_each(|(_, until)| *until = None);
+            history
+        };
+        let Some(name) = named else {
+            let line = self.meant(owner)?;
+            let is_own = line.is_some_and(|line| line.is_of(owner));
+            return Ok(if is_own { whole(line) } else { self.ancestry(line) });
+        };
         let Some(line) = self.get(name) else {
             return Err(format!(
                 "there is no backup line {name}. To fix: correct restoreFrom.line (--line) or \
@@ -170,7 +191,7 @@ impl Lines {
                 listed(&later)
             ));
         }
-        Ok(self.ancestry(Some(line)))
+        Ok(whole(Some(line)))
     }
 
     /// The object's own line, or else the one line of its namespace that no other has followed.
@@ -218,8 +239,7 @@ impl Lines {
             next.filter(|(line, _)| history.iter().all(|(name, _)| *name != line.name))
         {
             // A retired group goes on taking backups, which lack what users wrote elsewhere.
-            let retired = line.retired().filter(|_| !history.is_empty());
-            history.push((line.name.clone(), until.into_iter().chain(retired).min()));
+            history.push((line.name.clone(), until.into_iter().chain(line.retired()).min()));
             let parent =
                 line.parent().and_then(|parent| Some((self.get(&parent.line)?, parent.at)));
             let earlier: Vec<_> =

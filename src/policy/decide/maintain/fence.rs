@@ -100,8 +100,8 @@ pub fn in_words(observation: &Observation) -> Option<String> {
     let way_back = versions::way_back(observation).map(|way| format!("; {way}"));
     if of_replaced(observation).is_some() {
         return Some(format!(
-            "the group stays closed, because its users had moved to another version before it was \
-             created or restored{}",
+            "the group stays closed, because its users were on another version when it was \
+             created, restored or started{}",
             way_back.unwrap_or_default()
         ));
     }
@@ -149,7 +149,7 @@ fn wanted(observation: &Observation) -> Option<Fence> {
         .or_else(|| of_cutover(observation))
 }
 
-/// The permanent fence of a group that began after its users had left. It follows that of its
+/// The permanent fence of a group that came up after its users had left. It follows that of its
 /// cutover.
 fn of_replaced(observation: &Observation) -> Option<Fence> {
     (versions::is_replaced(observation) && observation.running_cutover().is_none()).then(kept)

@@ -10,6 +10,10 @@ pub struct OtherVersion {
     pub state: VersionState,
     /// Whether its `spec.stageOf` names this group.
     pub is_later: bool,
+    /// Whether this group's `spec.stageOf` names it.
+    pub is_earlier: bool,
+    /// Whether its `spec.stageOf.database` is the name of this group's database.
+    pub wants_name: bool,
     /// The name of this group's database, if the other one has the Services of that name.
     pub has_name: Option<GroupName>,
 }
@@ -19,6 +23,8 @@ pub struct OtherVersion {
 pub enum VersionState {
     /// It has data, and users are meant to be there.
     Online,
+    /// The same, because a person has gone back to it after an upgrade.
+    Reopened,
     /// It has restored a backup line that was not retired, and has yet to let writers in.
     Restoring,
     /// It is a stage, or retired.
@@ -29,4 +35,11 @@ pub enum VersionState {
     Unknown,
     /// Its object does not exist.
     Deleted,
+}
+
+impl VersionState {
+    /// Whether users are there, or may be.
+    pub fn may_have_users(self) -> bool {
+        !matches!(self, Self::Offline | Self::Empty | Self::Deleted)
+    }
 }
