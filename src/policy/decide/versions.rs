@@ -52,6 +52,7 @@ pub fn has_users(observation: &Observation) -> bool {
     matches!(role::of(observation), GroupRole::Production | GroupRole::Follower)
         && observation.has_had_databases()
         && observation.running_cutover().is_none()
+        && !awaits_stored_role(observation)
 }
 
 /// The same, unless an upgrade decides that, and moves the Services itself.

@@ -32,7 +32,7 @@ async fn each_change_of_production_holds_the_upgrade_until_the_stage_has_it() {
     let report = json!({ "name": "report", "connectionSecret": "report-db" });
     let changes = [
         ("logins", json!([logins[0]]), "spec.logins (shop)"),
-        ("logins", json!([logins[0], report]), "spec.logins (connectionSecret of report, shop)"),
+        ("logins", json!([logins[0], report]), "spec.logins (shop, connectionSecret of report)"),
         ("services", json!({ "readWrite": { "type": "NodePort" } }), "spec.services"),
         ("serverObjects", json!({ "settings": { "max degree of parallelism": 2 } }), "setting max"),
         ("databases", json!([{ "name": "orders" }, { "name": "audit" }]), "not restore audit"),
