@@ -25,7 +25,8 @@ pub struct ActiveUpgrade {
     pub fence: Option<Fence>,
     /// What keeps applications out of a stage before the switch.
     pub stage_fence: Option<StageFence>,
-    /// Whether users were led to the new version. Production gets it only where it follows a twin.
+    /// Whether users were led to the new version. Production gets it where it follows a twin, and
+    /// once it has ended the sessions that a deleted upgrade may have left.
     #[serde(default)]
     pub switched: bool,
     /// The secondary of this stage whose copies are outside the group, because the script is

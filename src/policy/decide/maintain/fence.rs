@@ -26,7 +26,10 @@ use crate::{
         upgrade::{FenceFacts, PERMANENT_FENCE_END, TRIGGER},
     },
 };
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
+
+/// This long after a switch, no node routes new connections to the old version any more.
+const ROUTE_PROPAGATION_DELAY: Duration = Duration::from_secs(10);
 
 /// Where Service `-rw` has to lead.
 pub fn writers(observation: &Observation) -> Writers {
@@ -316,8 +319,29 @@ fn release(view: &View<'_>, upgrade: &ActiveUpgrade, mut plan: PartPlan) -> Part
             .wave(Wave::EndSessions, ends)
             .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(rest.map(Box::new))]);
     }
+    if has_clients_left_behind(observation, upgrade) {
+        let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
+        let ends = readers.map(|(name, _)| Step::EndSessions { replica: name.clone() });
+        let done = ActiveUpgrade { switched: true, ..upgrade.clone() };
+        return plan
+            .wave(Wave::EndSessions, ends)
+            .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(Some(Box::new(done)))]);
+    }
     let leaves = observation.upgrade_gone && upgrade.fence.is_none();
     plan.wave(Wave::LeaveUpgrade, leaves.then_some(Step::SetUpgrade(None)))
+}
+
+/// Whether the database's name has moved on, and its upgrade may have been deleted before it had
+/// ended the sessions here. The claim records that the group has done so itself.
+fn has_clients_left_behind(observation: &Observation, upgrade: &ActiveUpgrade) -> bool {
+    let is_routed = observation.recorded_role().is_some_and(|role| {
+        role.name == GroupRole::Retired && observation.since(role.since) >= ROUTE_PROPAGATION_DELAY
+    });
+    observation.upgrade_gone
+        && upgrade.slot == Slot::Production
+        && !upgrade.switched
+        && is_routed
+        && observation.other_versions.iter().any(|it| it.has_name.is_some())
 }
 
 /// Drops the link of an upgrade that does not exist any more, on every replica.
