@@ -26,7 +26,10 @@ pub fn preflight(observation: &UpgradeObservation, attempt: u32) -> Plan {
     }
     let problems = problems(observation);
     if !problems.is_empty() {
-        return Plan::new(reason(observation), problems.join("; ")).recheck(Duration::from_secs(3));
+        // No wait removes a database from the stage, and it may be why the stage is not ready.
+        let is_occupied = observation.stage.found.as_ref().is_some_and(has_databases);
+        let reason = if is_occupied { Reason::PreflightFailed } else { reason(observation) };
+        return Plan::new(reason, problems.join("; ")).recheck(Duration::from_secs(3));
     }
     let stale = if attempt > 1 { observation.desired.approved.clone() } else { BTreeSet::new() };
     let has_used_discard = observation
@@ -92,6 +95,10 @@ pub fn databases(production: &Participant) -> BTreeSet<DatabaseName> {
     all.filter(|(_, facts)| facts.group.as_ref() == Some(&production.name))
         .map(|(name, _)| name.clone())
         .collect()
+}
+
+fn has_databases(group: &Participant) -> bool {
+    group.facts.values().any(|facts| !facts.databases.is_empty())
 }
 
 /// Says which group takes part in another upgrade, if one does.
@@ -299,8 +306,8 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
     } else {
         problems.extend(unlisted_databases(production, copy, field));
     }
-    let has_data = copy.facts.values().any(|facts| !facts.databases.is_empty());
-    if has_data && copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production) {
+    let is_online = copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production);
+    if is_online && has_databases(copy) {
         problems.push(Check::DatabaseInTheWay.says(format_args!(
             "{subject} has data of its own, so users may have been switched to it already; if so, \
              delete this upgrade and the old group; otherwise use a stage of another name"
