@@ -83,6 +83,8 @@ fn of_kubernetes(
         Step::CheckPlacement(mode) => state.readers.placement_checks.began(*mode, &answer),
         Step::WriteConnectionSecret(name) if answer.is_ok() => {
             state.readers.connection_secrets.written(name);
+            // It may hold a new password, which the instances need at once.
+            state.credentials.expire();
         }
         Step::DeleteConnectionSecret(name) if answer.is_ok() => {
             state.readers.connection_secrets.deleted(name);

@@ -63,6 +63,20 @@ async fn a_refused_password_locks_no_other_login_out_and_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_generated_password_is_in_force_as_soon_as_its_secret_is_back() {
+    let stage = with_three_logins(10_892).await;
+    for idle in [12, 27, 41] {
+        stage.pass(seconds(idle)).await;
+        stage.plane.api.remove("user", "secrets", "shop", "shop-db", None);
+        let is_back = |stage: &Stage| stage.host.secret("shop", "shop-db", "password").is_ok();
+        stage.until("the Secret is back", seconds(45), is_back).await;
+        stage.pass(seconds(2)).await;
+        assert!(logs_in(&stage, "shop", &key(&stage, "shop-db", "password")).await, "{idle}");
+    }
+    assert_eq!(stage.events("StepFails"), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refused_password_of_sa_stops_no_other_rotation() {
     let stage = with_three_logins(10_891).await;
     // "weak"
