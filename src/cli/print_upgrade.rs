@@ -125,6 +125,10 @@ pub async fn print_upgrade(
     let group =
         api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
     let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
+    let (first_database, remark) = script_database(&production, versioned(&wanted.group).0);
+    let files_to_run = json!({
+        "name": script, "database": first_database, "files": wanted.file, "variables": variables,
+    });
     let spec = json!({
         "production": { "availabilityGroup": wanted.group, "endpoint": wanted.old_endpoint },
         "stage": { "availabilityGroup": group.name, "endpoint": wanted.new_endpoint },
@@ -132,7 +136,7 @@ pub async fn print_upgrade(
             "service": wanted.service, "database": database,
             "oldPods": wanted.old_endpoint.as_ref().map(|_| "Restart"),
         },
-        "script": { "configMap": { "name": script, "files": wanted.file, "variables": variables } },
+        "script": { "configMap": files_to_run },
         "rehearsal": (group.replicas.values().filter(|mode| mode.holds_data()).count() > 1).then_some("First"),
         "approvals": { "start": "Manual" },
     });
@@ -149,6 +153,7 @@ pub async fn print_upgrade(
         Some((_, order)) => format!("The migrations run in this order: {}.", order.join(", ")),
         None => format!("Put the migration files into ConfigMap {script}."),
     });
+    notes.extend(remark.clone());
     if let Some(old) = wanted.old_endpoint.as_ref().filter(|_| database.is_some()) {
         notes.push(format!(
             "If {old} connects by spec.traffic.database, it can write into the new schema after \
@@ -178,9 +183,32 @@ pub async fn print_upgrade(
         passing = format!("{config_map}---\n{passing}");
     }
     match &wanted.output_dir {
-        Some(folder) => write_files(folder, &group.name, &lasting, &passing),
+        Some(folder) => {
+            let written = write_files(folder, &group.name, &lasting, &passing)?;
+            Ok(written + &remark.map(|it| format!("{it}\n")).unwrap_or_default())
+        }
         None => Ok(format!("{lasting}---\n{passing}")),
     }
+}
+
+/// The database in which the migrations start, and a remark if there was a choice. It is the one
+/// with the group's name, or else the first in the spec that is not a restored copy.
+fn script_database(production: &AvailabilityGroup, name: &str) -> (Option<String>, Option<String>) {
+    let (originals, copies): (Vec<_>, Vec<_>) =
+        production.spec.databases.iter().partition(|it| it.restore_from.is_none());
+    let known = production.status.iter().flat_map(|status| &status.databases);
+    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
+    let originals = originals.into_iter().map(|it| &it.name);
+    let copies = copies.into_iter().map(|it| &it.name);
+    let all: Vec<_> = originals.chain(unlisted).chain(copies).collect();
+    let chosen = all.iter().find(|it| it.eq_ignore_ascii_case(name)).or(all.first());
+    let remark = chosen.filter(|_| all.len() > 1).map(|database| {
+        format!(
+            "The migrations start in database {database}. For another, change \
+             spec.script.configMap.database of the upgrade."
+        )
+    });
+    (chosen.map(|it| it.to_string()), remark)
 }
 
 /// Writes the manifests of the stage and of the upgrade. No file is overwritten.

@@ -325,7 +325,8 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
         return view.wait(
             Reason::AwaitingApproval,
             format!(
-                "{message}{}{}",
+                "{message}{}{}{}",
+                script::remark(view),
                 logins::remarks(view),
                 super::preflight::other_time_zone(view.observation)
             ),

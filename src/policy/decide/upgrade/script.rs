@@ -28,6 +28,17 @@ pub fn database<'a>(view: &UpgradeView<'a>) -> Option<&'a DatabaseName> {
     view.observation.desired.script.database().or_else(|| view.databases().first())
 }
 
+/// Names that database if the spec does not, and there are several.
+pub fn remark(view: &UpgradeView<'_>) -> String {
+    let is_unnamed = view.observation.desired.script.database().is_none();
+    match database(view) {
+        Some(name) if is_unnamed && view.databases().len() > 1 => {
+            format!("; the script starts in database {name}, the first by name")
+        }
+        _ => String::new(),
+    }
+}
+
 fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
     Some(ScriptOrder {
         database: database(view)?.clone(),
