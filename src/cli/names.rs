@@ -68,7 +68,20 @@ pub async fn group(
     let online = groups.iter().filter(has_name).filter(|group| group.is_online());
     let online: Vec<_> = online.map(|group| group.name_any()).collect();
     match online.as_slice() {
-        [] => Ok(as_named),
+        [] => match groups.iter().filter(has_name).max_by_key(|it| it.creation_timestamp()) {
+            Some(last) if named.is_none() => {
+                let last = last.name_any();
+                let fact = format!("no version of {name} has the users now; the last is {last}");
+                match effect {
+                    CommandEffect::Reads => Ok(FoundGroup { name: last, note: Some(fact) }),
+                    CommandEffect::Changes => Err(format!(
+                        "nothing was done: {fact}. Its status says how to go on; to act on it, \
+                         name it"
+                    )),
+                }
+            }
+            _ => Ok(as_named),
+        },
         [one] if is_retired && effect == CommandEffect::Changes => Err(format!(
             "nothing was done: {name} is both a retired group and the name by which clients reach \
              {one}. For the online version, name {one}; for the retired one, ag/{name}"

@@ -258,13 +258,22 @@ fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
             .is_some_and(|it| it.reason == Reason::BackupMissing.as_str())
 }
 
-/// A group like this one that begins from its backups. It has neither the addresses and
-/// certificates of the old one, nor its twin.
+/// A group like this one that begins from its backups. It has neither the addresses,
+/// certificates and connection Secrets of the old one, nor its twin.
 fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<String, String> {
     let copy = fields::copy(&group, CopyPurpose::Restore, name);
     let mut spec: AvailabilityGroupSpec =
         serde_json::from_value(copy).map_err(|error| error.to_string())?;
+    let later_databases = if from.point_in_time.is_some() {
+        "# Remove from spec.databases each one that did not exist at that time.\n"
+    } else {
+        ""
+    };
     spec.restore_from = Some(from);
+    // The original's Secrets lead its applications to the original.
+    for secret in spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
+        *secret = format!("{secret}-{name}");
+    }
     spec.services =
         spec.services.map(|old| Services { read_write: None, read_only: None, twin: None, ..old });
     spec.read_only_routing.take_if(|routing| routing.address.is_some());
@@ -282,7 +291,7 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
     made.metadata.namespace = group.metadata.namespace;
     let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
     Ok(format!(
-        "# Nothing was changed. Review this, then pipe it to: {}\n{text}",
+        "# Nothing was changed. Review this, then pipe it to: {}\n{later_databases}{text}",
         super::screen::kubectl("apply -f -")
     ))
 }

@@ -20,7 +20,7 @@ use crate::{
     },
     decide::diagnose::list,
     model::{GroupRole, condition::ConditionType},
-    resources::GROUP,
+    resources::{GROUP, backup::BACKUP},
 };
 use k8s_openapi::api::{
     apps::v1::{DaemonSet, Deployment, StatefulSet},
@@ -66,6 +66,12 @@ impl Leftover {
 /// `name` is the group that is online.
 pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<String, String> {
     let online: AvailabilityGroup = session.find(name).await?;
+    if names::role(&online) == Some(GroupRole::Retired) {
+        return Err(format!(
+            "nothing was done: {name} is retired itself. Name the version that has the users; if \
+             there is none, the status of {name} says how to go on"
+        ));
+    }
     let groups = names::all::<AvailabilityGroup>(&session).await?;
     let old = oldest_version(&online, &groups).ok_or_else(|| {
         format!("{name} has no spec.stageOf, so no version is known that it has replaced")
@@ -222,7 +228,11 @@ fn obstacle(
         match status.and_then(|it| find(&it.conditions, ConditionType::SafeToRetire)) {
             Some(safe) if is_true(safe) => None,
             Some(not_safe) => Some(not_safe.message.clone()),
-            None => Some(format!("RollingUpgrade {} has not begun", upgrade.name_any())),
+            None => Some(format!(
+                "RollingUpgrade {} has not begun; if it was applied again after its switch, \
+                 delete it",
+                upgrade.name_any()
+            )),
         }
     })
 }
@@ -263,7 +273,10 @@ async fn workloads<K: Kind + Serialize>(
         Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
         Err(error) => return Err(in_words(&error)),
     };
-    let others = all.iter().filter(|it| it.labels().get(GROUP).is_none_or(|group| group != old));
+    let is_own = |it: &K| {
+        [GROUP, BACKUP].iter().any(|label| it.labels().get(*label).is_some_and(|name| name == old))
+    };
+    let others = all.iter().filter(|it| !is_own(it));
     let with_spec = |it: &K| {
         let spec = json!(it).get("spec").map(ToString::to_string).unwrap_or_default();
         (format!("{} {}", K::kind(&()), it.name_any()), spec)

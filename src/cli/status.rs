@@ -125,6 +125,9 @@ fn backups(status: &AvailabilityGroupStatus, recoverable: &Condition) -> String 
         recoverable.message
     )];
     parts.extend(backup.recoverable_from.map(|from| format!("earliest restore point {}", from.0)));
+    let earlier = backup.lines.iter().filter(|line| line.group.is_some());
+    let first = earlier.filter_map(|line| line.from.as_ref()).min();
+    parts.extend(first.map(|from| format!("backups of earlier versions begin at {}", from.0)));
     parts.extend(backup.recoverable_to.map(|to| format!("latest {}", to.0)));
     parts.extend(
         backup.holes.iter().map(|hole| {

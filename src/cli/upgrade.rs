@@ -124,7 +124,9 @@ pub async fn retry(session: KubeSession, argument: &str) -> Result<String, Strin
                 "{name} starts another attempt, on a fresh copy and with no approvals. {progress}"
             ))
         }
-        (UpgradeStep::Rehearsing, Some(Reason::RehearsalFailed)) => {
+        (UpgradeStep::Rehearsing, reason)
+            if reason == Some(Reason::RehearsalFailed) || has_failed_rehearsal(&upgrade) =>
+        {
             change(&session, &upgrade, json!({ "retry": value })).await?;
             Ok(format!("{name} rehearses again. {progress}"))
         }
@@ -133,6 +135,11 @@ pub async fn retry(session: KubeSession, argument: &str) -> Result<String, Strin
              {progress}"
         )),
     }
+}
+
+fn has_failed_rehearsal(upgrade: &RollingUpgrade) -> bool {
+    let rehearsal = upgrade.status.as_ref().and_then(|status| status.rehearsal.as_ref());
+    rehearsal.is_some_and(|it| it.result == "Failed")
 }
 
 fn progress_hint(session: &KubeSession, upgrade: &RollingUpgrade) -> String {

@@ -142,6 +142,11 @@ impl Observer {
                 &databases,
             ));
         }
+        // Noted before the probes. A group that is created meanwhile would seem to be invalid.
+        let own = [old, new].map(|group| (desired.namespace.as_str(), group));
+        let elsewhere = places.iter().map(|place| (place.namespace.as_str(), &place.group));
+        let mut existing = Vec::from_iter(own.into_iter().chain(elsewhere));
+        existing.retain(|(namespace, group)| exists(shared, &desired.namespace, namespace, group));
         let (production, stage, copies) =
             Box::pin(join3(production, stage, join_all(copies))).await;
         let admitted: Vec<_> = places
@@ -172,8 +177,7 @@ impl Observer {
 
                 SlotFacts {
                     group: group.to_string(),
-                    is_invalid: found.is_none()
-                        && exists(shared, &desired.namespace, namespace, group),
+                    is_invalid: found.is_none() && existing.contains(&(namespace, group)),
                     found,
                     endpoint: service.map(|service| endpoint(&surroundings, &service)),
                 }

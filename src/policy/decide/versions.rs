@@ -158,6 +158,11 @@ pub fn way_back(observation: &Observation) -> Option<String> {
             "spec.serverObjects.reinstate reopens this group as soon as {name} is deleted, without \
              what users wrote there"
         ),
+        Some(other) if !is_online(other) => format!(
+            "wait for {0}, which gets the users once it has started. Only if it cannot start: \
+             {cost}, delete {0} and {order}",
+            other.name
+        ),
         Some(OtherVersion { name, .. }) => format!("{cost}, delete {name} and {order}"),
         None => format!("{cost}, {order}"),
     })

@@ -209,7 +209,8 @@ async fn a_restore_tells_how_far_it_is_and_follows_a_failover() {
 
 #[tokio::test(start_paused = true)]
 async fn backups_on_demand_are_taken_one_after_another_and_a_printed_manifest_restores_one() {
-    let (stage, _bucket) = protected(setup(1146)).await;
+    let logins = json!([{ "name": "shop", "connectionSecret": "shop-connection" }]);
+    let (stage, _bucket) = protected(setup(1146).spec(|spec| spec["logins"] = logins)).await;
     let (_, rows) = write(&stage, 1).await;
     ask_for_backup(&stage, "first", "orders");
     let asked = backup(person(&stage), "orders", Some(365));

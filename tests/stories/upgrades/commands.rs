@@ -95,6 +95,29 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn printed_migrations_start_in_the_main_database_and_a_name_without_users_is_explained() {
+    budget(150_000);
+    let databases = json!([{ "name": "before" }, { "name": "orders" }]);
+    let stage = printed::with_login(Setup::new(10_974).spec(|spec| spec["databases"] = databases));
+    printed::start(&stage).await;
+    let [_, upgrade] = printed::begin(&stage, of("orders"), SCRIPT).await;
+    comes_to(&stage, &upgrade, "Succeeded").await;
+    let dba = stage.connection("dba", printed::OWN_NAME);
+    dba.run("SELECT COUNT(*) FROM orders.dbo.invoice").await.unwrap();
+
+    stage.plane.api.remove("git", "availabilitygroups", "shop", "orders", None);
+    let stage_only = json!({ "apiVersion": "quorate.dev/v1alpha1", "kind": "AvailabilityGroup",
+        "metadata": { "name": "orders-v3", "namespace": "shop" },
+        "spec": stage.object_of("orders-v2")["spec"] });
+    stage.plane.api.remove("git", "availabilitygroups", "shop", "orders-v2", None);
+    stage.plane.api.kubectl_apply(&stage_only).unwrap();
+    stage.until("both are gone", seconds(120), |it| it.object_of("orders-v2").is_null()).await;
+    shows(&stage, "orders", &["no version of orders has the users now"]).await;
+    let refused = names::group(&person(&stage), "orders", CommandEffect::Changes).await;
+    assert!(refused.unwrap_err().contains("the last is orders-v3"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_attempt_that_failed_on_the_data_is_repeated_without_another_change() {
     budget(150_000);
     let stage = printed::with_login(Setup::new(10_971));

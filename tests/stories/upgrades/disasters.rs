@@ -183,7 +183,13 @@ async fn after_a_revert_the_old_group_names_both_ways_on_and_each_works() {
     revert().await;
     assert!(!stage.events("NewVersionLost").is_empty());
     stage.plane.api.kubectl_apply(&group).unwrap();
+    let is_awaited = |stage: &Stage| stage.message("Ready").contains("wait for orders-v2");
+    stage.until("it advises to wait", seconds(30), is_awaited).await;
     only_serves(&stage, "orders-v2", "orders").await;
+    stage.plane.api.kubectl_apply(&upgrade).unwrap();
+    printed::says(&stage, &upgrade, "delete this upgrade").await;
+    printed::says(&stage, &upgrade, "Stalled").await;
+    stage.plane.api.remove("git", "rollingupgrades", "shop", "orders-v2", None);
 
     revert().await;
     let address = || {

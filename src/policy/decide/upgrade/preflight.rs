@@ -21,7 +21,7 @@ const ENTERPRISE_ENGINE_EDITION: i64 = 3;
 
 /// Reports what is missing. If nothing is, records the inputs of the attempt and begins it.
 pub fn preflight(observation: &UpgradeObservation, attempt: u32) -> Plan {
-    if let Some(busy) = busy(observation) {
+    if let Some(busy) = busy(observation).filter(|_| !is_applied_again(observation)) {
         return Plan::new(Reason::GroupBusy, busy);
     }
     let problems = problems(observation);
@@ -95,6 +95,15 @@ pub fn databases(production: &Participant) -> BTreeSet<DatabaseName> {
     all.filter(|(_, facts)| facts.group.as_ref() == Some(&production.name))
         .map(|(name, _)| name.clone())
         .collect()
+}
+
+/// Whether an earlier upgrade of this name has retired production. Its claim stays there for good.
+fn is_applied_again(observation: &UpgradeObservation) -> bool {
+    let desired = &observation.desired;
+    let production = observation.production.found.as_ref();
+    let retired = production.filter(|it| it.role == Some(GroupRole::Retired));
+    let claim = retired.and_then(|it| it.upgrade.as_ref());
+    claim.is_some_and(|it| it.name == desired.name && it.namespace == desired.namespace)
 }
 
 fn has_databases(group: &Participant) -> bool {
