@@ -112,6 +112,22 @@ impl Echo {
         }
         output
     }
+
+    /// Carries out a write to one of [`OWN`]. Returns whether the batch has one.
+    fn store(&self, sql: &str) -> bool {
+        let text_after = |start: &str| Some(sql.split_once(start)?.1.split_once('\'')?.0);
+        let mut stored = self.stored.lock().unwrap();
+        OWN.into_iter().any(|column| {
+            if let Some(more) = text_after(&format!("SET {column} = ISNULL({column}, N'') + N'")) {
+                stored.entry(column).or_default().push_str(more);
+            } else if let Some(value) = text_after(&format!("SET {column} = N'")) {
+                stored.insert(column, value.into());
+            } else {
+                return false;
+            }
+            true
+        })
+    }
 }
 
 fn refusal() -> Message {
@@ -137,22 +153,20 @@ impl SqlSession for Echo {
         _: Vec<Parameter>,
         out: &'a mut (dyn FnMut(Output) + Send),
     ) {
-        if sql == DIAGNOSTICS {
-            let (takes, answer) = &self.model.diagnostics;
-            tokio::time::sleep(*takes).await;
-            return answer.iter().cloned().for_each(out);
-        }
         if sql.starts_with("SELECT") {
             let answer = self.model.answer(sql.replace(&self.group, &self.model.group)).await;
             return answer.into_iter().for_each(|output| out(self.as_own(output)));
         }
-        let written = |column| {
-            Some((column, sql.split_once(&format!("SET {column} = N'"))?.1.split_once('\'')?.0))
-        };
-        match OWN.into_iter().find_map(written) {
-            Some((column, value)) => drop(self.stored.lock().unwrap().insert(column, value.into())),
-            None => out(Output::Message(refusal())),
+        if sql.starts_with(DIAGNOSTICS) {
+            let (takes, answer) = &self.model.diagnostics;
+            tokio::time::sleep(*takes).await;
+            answer.iter().cloned().for_each(&mut *out);
+        } else if !self.store(sql) {
+            return out(Output::Message(refusal()));
         }
+        // The last line is the query by which the operator learns that a batch has ended.
+        let confirmation = sql.lines().last().unwrap_or_default();
+        self.model.answer(confirmation.into()).await.into_iter().for_each(out);
     }
 
     async fn procedure<'a>(

@@ -33,6 +33,8 @@ use tokio::{
 
 /// The ports that the process uses: API server, instances, and its own for metrics.
 const PORTS: &str = "QUORATE_BENCH_PORTS";
+/// Names this benchmark as another commit has built it. The operator of that commit is measured.
+const OTHER_BUILD: &str = "QUORATE_BENCH_OPERATOR";
 /// The kernel counts processor time in hundredths of a second.
 const TICKS: f64 = 100.0;
 
@@ -118,7 +120,8 @@ impl Process {
         // The shipped image has no certificates of public authorities. The driver would read those
         // of this machine for each connection, and keep them in memory.
         let no_authorities = [("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "/nonexistent")];
-        let program = std::env::current_exe().unwrap();
+        let program = std::env::var_os(OTHER_BUILD)
+            .map_or_else(|| std::env::current_exe().unwrap(), Into::into);
         let child = Command::new(program).env(PORTS, ports).envs(no_authorities).spawn().unwrap();
         Self { child, port, reads: doors.reads.clone(), writes: doors.writes.clone() }
     }
