@@ -274,6 +274,14 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
     if let Some(seconds) = number(&variable, "STANDIN_SEEDING_TAKES", "seconds")? {
         switches.seeding_takes = Duration::from_secs(seconds);
     }
+    for (name, switch) in [
+        ("STANDIN_DISK_RATE", &mut switches.disk_rate),
+        ("STANDIN_LINK_RATE", &mut switches.link_rate),
+        ("STANDIN_DISTRIBUTED_LINK_RATE", &mut switches.distributed_link_rate),
+        ("STANDIN_REDO_RATE", &mut switches.redo_rate),
+    ] {
+        *switch = number(&variable, name, "bytes a second")?.or(*switch);
+    }
     if let Some(seconds) = number(&variable, "STANDIN_AGENT_OBEYS_AFTER", "seconds")? {
         switches.agent_obeys_after = Duration::from_secs(seconds);
     }

@@ -190,6 +190,23 @@ pub struct Switches {
     pub restores_take: (Duration, Duration),
     /// Time for which a seeding runs before its image is sent, as if the database were large.
     pub seeding_takes: Duration,
+    /// Bytes a second at which backups, restores and seedings move data, and `sp_standin_load`
+    /// writes log. Their time grows with the size (SQL Server docs, "Backup overview"). `None`: no
+    /// limit, as for the next three.
+    pub disk_rate: Option<u64>,
+    /// Bytes a second that a primary sends to each secondary, for each database. The rest is its
+    /// send queue (SQL Server docs, "Monitor performance for Always On availability groups").
+    pub link_rate: Option<u64>,
+    /// The same to the other side of a distributed group.
+    pub distributed_link_rate: Option<u64>,
+    /// Bytes a second that a secondary redoes, for each database. The rest is its redo queue, which
+    /// a new primary redoes before it opens its databases (same page). 0: a reader blocks redo
+    /// (SQL Server docs, "Troubleshoot: Availability group exceeded RTO").
+    pub redo_rate: Option<u64>,
+    /// While a new primary recovers for more than a second, the copies on its secondaries show NOT
+    /// SYNCHRONIZING. Seen (W) of a copy that recovers itself: Microsoft's support blog, "Large
+    /// Transaction Interrupted by Failover". Otherwise they show what they would do afterwards.
+    pub recovery_shows_on_secondaries: bool,
     /// Seconds by which the clock of the instance is ahead, or behind if negative. Commits and
     /// backups have its time. Beyond 15 minutes an S3 store refuses the instance, as the
     /// documentation says.
@@ -492,6 +509,11 @@ const DEFAULTS: Switches = Switches {
     log_backups_take: (Duration::ZERO, Duration::ZERO),
     restores_take: (Duration::ZERO, Duration::ZERO),
     seeding_takes: Duration::ZERO,
+    disk_rate: None,
+    link_rate: None,
+    distributed_link_rate: None,
+    redo_rate: None,
+    recovery_shows_on_secondaries: true,
     clock_ahead: 0,
     zone_ahead: 0,
     differential_base_survives: true,

@@ -67,6 +67,9 @@ pub struct Header {
     pub paths: Vec<String>,
     /// Size of the data file in bytes.
     pub data_size: u64,
+    /// The bytes that a restore by SQL Server would have to move.
+    #[serde(default)]
+    pub counted_size: u64,
     pub first: Lsn,
     /// The first LSN after the backup.
     pub last: Lsn,

@@ -5,36 +5,53 @@ use super::{
     serve::{BATCH, PING, Serving},
     transport::{CHUNK, Frame, send_within},
 };
-use crate::{backup::chain::Lsn, store::database::Database};
-use std::{io, sync::Arc};
+use crate::{
+    backup::chain::Lsn,
+    store::{database::Database, pace::time_for},
+};
+use std::{io, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 
 /// `failure_state` of a seeding that a log backup has ended. The number is a guess.
 const BROKEN: i64 = 15;
 
+/// A position, its fork, and the bytes.
+type Image = (u64, u64, Vec<u8>);
+
 /// A seeding whose image is not sent yet.
 pub(super) struct Departing {
     database: Arc<Database>,
     row: usize,
-    due: Instant,
+    began: Instant,
+    takes: Duration,
+    /// The bytes that are only counted.
+    counted: u64,
+    /// The image of a large database is from the start, so that the copy has to catch up.
+    image: Option<Image>,
     /// How far the log was backed up when the seeding began.
     backed_up: Option<Lsn>,
 }
 
 impl Serving<'_> {
     pub(super) async fn seed(&mut self, database: Arc<Database>) -> io::Result<()> {
-        let row =
-            Seeding::new(database.name(), self.partner, true, database.used(), self.shared.now());
+        let counted = database.counted_bytes();
+        let size = database.used() + counted;
+        let row = Seeding::new(database.name(), self.partner, true, size, self.shared.now());
         let row = self.with_state(|state| {
             state.seeding.push(row);
             state.seeding.len() - 1
         })?;
-        let due = Instant::now() + self.shared.faults.get().seeding_takes;
+        let switches = self.shared.faults.get();
+        let rate = [switches.disk_rate, self.link_rate()].into_iter().flatten().min();
+        let image = if counted > 0 { Some(self.image(&database).await?) } else { None };
         self.departing.push(Departing {
             backed_up: self.shared.chain(database.name()).backed_up,
             database,
             row,
-            due,
+            began: Instant::now(),
+            takes: switches.seeding_takes + time_for(counted, rate),
+            counted,
+            image,
         });
         self.depart().await
     }
@@ -46,9 +63,15 @@ impl Serving<'_> {
             let overtaken = self.shared.chain(name).backed_up != seeding.backed_up;
             if overtaken && self.shared.faults.get().log_backup_breaks_seeding {
                 self.seeding_failed(name.into(), BROKEN)?;
-            } else if seeding.due <= Instant::now() {
-                self.send_image(&seeding.database, seeding.row).await?;
+            } else if seeding.began.elapsed() >= seeding.takes {
+                self.send_image(seeding).await?;
             } else {
+                let share = seeding.began.elapsed().div_duration_f64(seeding.takes);
+                self.with_state(|state| {
+                    if let Some(row) = state.seeding.get_mut(seeding.row) {
+                        row.moved = (seeding.counted as f64 * share) as u64;
+                    }
+                })?;
                 self.departing.push(seeding);
             }
         }
@@ -71,7 +94,7 @@ impl Serving<'_> {
     }
 
     /// A large image takes seconds, in which the secondary must not lose patience.
-    async fn image(&mut self, database: &Arc<Database>) -> io::Result<(u64, u64, Vec<u8>)> {
+    async fn image(&mut self, database: &Arc<Database>) -> io::Result<Image> {
         if !database.is_large() {
             return self.with_state(|_| database.image())?.map_err(io::Error::other);
         }
@@ -85,9 +108,13 @@ impl Serving<'_> {
         }
     }
 
-    async fn send_image(&mut self, database: &Arc<Database>, row: usize) -> io::Result<()> {
+    async fn send_image(&mut self, seeding: Departing) -> io::Result<()> {
+        let Departing { database, row, counted, image, .. } = seeding;
         let (name, limit) = (database.name(), self.limit());
-        let (lsn, fork, bytes) = self.image(database).await?;
+        let (lsn, fork, bytes) = match image {
+            Some(image) => image,
+            None => self.image(&database).await?,
+        };
         let size = bytes.len() as u64;
         // After a failover, the new copy has to back up the log from where the last backup ended.
         let mut earlier = database.stretch(self.shared.chain(name).kept.unwrap_or(lsn), lsn);
@@ -108,7 +135,8 @@ impl Serving<'_> {
             send_within(&mut self.writer, &Frame::Chunk(chunk.to_vec()), limit).await?;
             self.with_state(|state| {
                 if let Some(row) = state.seeding.get_mut(row) {
-                    (row.size, row.moved) = (size, row.moved + chunk.len() as u64);
+                    row.size = counted + size;
+                    row.moved = row.moved.max(counted) + chunk.len() as u64;
                 }
             })?;
         }

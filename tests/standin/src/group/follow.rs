@@ -77,6 +77,7 @@ impl<'a> Following<'a> {
         // This may be another primary, whose log is not the one that was backed up.
         self.group.state().untold.clear();
         self.group.state().primary_sickness = Sickness::default();
+        self.group.state().primary_recovers = false;
         if !self.group.distributed {
             let mut state = self.group.state();
             let told = std::mem::take(&mut state.told);
@@ -142,7 +143,9 @@ impl<'a> Following<'a> {
                     if heard.elapsed() > limit {
                         return Err(io::Error::new(io::ErrorKind::TimedOut, "a connection timeout has occurred"));
                     }
-                    send_within(&mut writer, &Frame::Ping, limit).await?;
+                    for frame in self.continue_redo()?.into_iter().chain([Frame::Ping]) {
+                        send_within(&mut writer, &frame, limit).await?;
+                    }
                 }
             }
         }
@@ -159,6 +162,29 @@ impl<'a> Following<'a> {
                 work(state)
             }
         })
+    }
+
+    pub(super) fn redo(&self, local: &Database, acknowledged: Option<u64>) -> io::Result<()> {
+        let rate = self.shared.faults.get().redo_rate;
+        local.redo_at_rate(acknowledged, rate).map_err(io::Error::other)
+    }
+
+    /// Works the redo queues off, and returns the reports of the new positions.
+    fn continue_redo(&mut self) -> io::Result<Vec<Frame>> {
+        let names = self.group.state().copy.local.clone();
+        let mut reports = Vec::new();
+        for local in names.iter().filter_map(|name| self.shared.database(name)) {
+            if local.is_redoing() {
+                self.take(|_| self.redo(&local, None))?;
+                reports.push(position(&local));
+            }
+        }
+        if self.group.distributed && !reports.is_empty() {
+            // Its own group learns of them, and the other side by `progress`.
+            self.group.touch();
+            reports.clear();
+        }
+        Ok(reports)
     }
 
     fn limit(&self) -> Duration {
@@ -201,7 +227,7 @@ impl<'a> Following<'a> {
                         return Ok(vec![]);
                     }
                     local.receive(&records)?;
-                    local.redo(acknowledged).map_err(io::Error::other)?;
+                    self.redo(&local, Some(acknowledged))?;
                     Ok(vec![position(&local)])
                 })
             }
@@ -238,6 +264,10 @@ impl<'a> Following<'a> {
             }
             Frame::Sick(sickness) => self.take(|state| {
                 state.primary_sickness = sickness;
+                Ok(vec![])
+            }),
+            Frame::Recovers(recovers) => self.take(|state| {
+                state.primary_recovers = recovers;
                 Ok(vec![])
             }),
             Frame::Verdict { database, verdict } => self.judged(database, verdict),

@@ -151,7 +151,7 @@ impl Following<'_> {
                         return Ok(false);
                     }
                     local.receive(&records)?;
-                    local.redo(acknowledged).map_err(io::Error::other)?;
+                    self.redo(&local, Some(acknowledged))?;
                     Ok(true)
                 })?;
                 // The group of this replica sends the records to its secondaries.

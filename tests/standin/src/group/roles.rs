@@ -17,7 +17,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, atomic::AtomicBool},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -119,6 +119,10 @@ pub struct State {
     pub following: Option<String>,
     /// What is wrong with that primary.
     pub primary_sickness: Sickness,
+    /// That primary's databases recover for long.
+    pub primary_recovers: bool,
+    /// The time for the redo queue that this replica had when it became primary.
+    pub redo_takes: Duration,
     /// The primary that this secondary remembers, and the only one that it calls. `None`: it
     /// follows the first primary that connects.
     pub last_primary: Option<String>,
@@ -213,6 +217,8 @@ impl Group {
             partners: BTreeMap::new(),
             following: None,
             primary_sickness: Sickness::default(),
+            primary_recovers: false,
+            redo_takes: Duration::ZERO,
             last_primary: None,
             calls: None,
             clings: false,

@@ -11,12 +11,13 @@ use super::{
 use crate::{
     backup::chain::Chain,
     instance::{Shared, sickness::Sickness},
+    store::{log::Record, pace::Pace},
 };
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::{
     io::{ReadHalf, WriteHalf},
     sync::mpsc,
-    time::{Instant, interval, timeout},
+    time::{Instant, interval, sleep_until, timeout},
 };
 
 /// Number of records in one frame.
@@ -119,6 +120,8 @@ async fn hello(
 pub(super) struct Sent {
     config: (i64, bool),
     sickness: Sickness,
+    recovers: bool,
+    paces: BTreeMap<String, Pace>,
     pub(super) records: BTreeMap<String, u64>,
     pub(super) acknowledged: BTreeMap<String, u64>,
     backups: BTreeMap<String, (Chain, u64)>,
@@ -169,6 +172,7 @@ async fn serve(
         } else {
             first_limit
         };
+        let due = serving.sent.paces.values().filter_map(|pace| pace.due).min();
         tokio::select! {
             biased;
             frame = frames.recv() => {
@@ -187,6 +191,7 @@ async fn serve(
                 }
                 send_within(&mut serving.writer, &Frame::Ping, limit).await?;
             }
+            () = sleep_until(due.unwrap_or(heard)), if due.is_some() => {}
         }
     }
 }
@@ -209,6 +214,11 @@ impl Serving<'_> {
         Duration::from_secs(
             state.committed.replicas.get(self.partner).map_or(10, ReplicaConfig::seconds),
         )
+    }
+
+    pub(super) fn link_rate(&self) -> Option<u64> {
+        let switches = self.shared.faults.get();
+        if self.group.distributed { switches.distributed_link_rate } else { switches.link_rate }
     }
 
     /// Runs `work` on the state. Fails if a newer session has replaced this one.
@@ -240,6 +250,8 @@ impl Serving<'_> {
 
     fn next(&mut self) -> io::Result<Vec<Frame>> {
         let mut sent = std::mem::take(&mut self.sent);
+        let rate = self.link_rate();
+        sent.paces.values_mut().for_each(|pace| pace.due = None);
         let frames = self.with_state(|state| {
             let mut frames = Vec::new();
             let config = (state.copy.config.number, state.pending.is_none());
@@ -255,6 +267,10 @@ impl Serving<'_> {
                 sent.sickness = sickness.clone();
                 frames.push(Frame::Sick(sickness));
             }
+            let recovers = self.group.shows_recovery_on_secondaries(state);
+            if std::mem::replace(&mut sent.recovers, recovers) != recovers {
+                frames.push(Frame::Recovers(recovers));
+            }
             for (name, position) in &mut sent.records {
                 let member = state.copy.config.databases.contains_key(name)
                     && !state.copy.suspended.contains_key(name);
@@ -269,7 +285,11 @@ impl Serving<'_> {
                     frames.push(Frame::Backups { database: name.clone(), chain, truncated });
                     sent.backups.insert(name.clone(), backups);
                 }
-                let records = database.records_after(*position, BATCH);
+                let mut records = database.records_after(*position, BATCH);
+                if rate.is_some() {
+                    let pace = sent.paces.entry(name.clone()).or_default();
+                    records.truncate(pace.admit(rate, records.iter().map(Record::bytes)));
+                }
                 let acknowledged = database.applied();
                 if records.is_empty() && sent.acknowledged.get(name) == Some(&acknowledged) {
                     continue;

@@ -155,7 +155,7 @@ impl Group {
         self.reconcile();
     }
 
-    /// Position up to which no replica needs the log of a database any more.
+    /// Position up to which every replica has redone the log of a database.
     pub fn not_needed(&self, database: &str) -> u64 {
         let held =
             self.instance().is_ok_and(|shared| shared.faults.get().log_held_for_absent_replicas);
@@ -163,14 +163,14 @@ impl Group {
         let others = state.copy.config.replicas.iter();
         let others = others
             .filter(|(name, replica)| **name != self.me && replica.joined && replica.holds_data());
-        let hardened = others.filter_map(|(name, _)| {
+        let redone = others.filter_map(|(name, _)| {
             let partner = state.partners.get(name).filter(|partner| partner.connected || held);
             // The partner has not reported since this replica became primary. It may need the whole
             // log.
             let unknown = held.then_some(0);
-            partner.map(|partner| partner.hardened.get(database).copied().unwrap_or(0)).or(unknown)
+            partner.map(|partner| partner.redone.get(database).copied().unwrap_or(0)).or(unknown)
         });
-        hardened.min().unwrap_or(u64::MAX)
+        redone.min().unwrap_or(u64::MAX)
     }
 
     /// Handles a partner's message that it suspended a database.

@@ -13,6 +13,7 @@ use crate::{errors::SqlResult, instance::Shared, store::database::Database};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 use tokio::time::timeout;
 
@@ -33,9 +34,20 @@ impl Group {
 
     /// Whether this replica has just become primary and its databases are not online yet.
     pub fn recovers(&self, state: &State) -> bool {
-        let takes =
-            self.instance().map(|shared| shared.faults.get().recovers_in).unwrap_or_default();
-        state.role == Role::Primary && !self.distributed && state.since.elapsed() < takes
+        state.role == Role::Primary
+            && !self.distributed
+            && state.since.elapsed() < self.recovery_takes(state)
+    }
+
+    pub(super) fn recovery_takes(&self, state: &State) -> Duration {
+        let least = self.instance().map(|shared| shared.faults.get().recovers_in);
+        least.unwrap_or_default() + state.redo_takes
+    }
+
+    pub fn shows_recovery_on_secondaries(&self, state: &State) -> bool {
+        self.recovers(state)
+            && self.recovery_takes(state) > Duration::from_secs(1)
+            && self.instance().is_ok_and(|it| it.faults.get().recovery_shows_on_secondaries)
     }
 
     /// Whether this replica is the primary replica of a secondary side.

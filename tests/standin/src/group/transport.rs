@@ -161,6 +161,8 @@ pub enum Frame {
     },
     /// What is wrong with the primary. It is sent when that changes.
     Sick(Sickness),
+    /// Whether the primary's databases recover for long. It is sent when that changes.
+    Recovers(bool),
     /// Shows that the sender is alive.
     Ping,
 }

@@ -66,16 +66,23 @@ impl Group {
             state.reign += 1;
             (state.reign, state.copy.local.iter().cloned().collect::<Vec<_>>())
         };
+        let mut longest_queue = 0;
         for database in databases.iter().filter_map(|name| shared.database(name)) {
             database.throw_out();
             // A forwarder redoes only what the global primary reports as acknowledged.
             if !self.forwards.load(Ordering::SeqCst) {
+                longest_queue = longest_queue.max(database.log_bytes_after(database.applied()));
                 database.redo(database.end())?;
             }
         }
+        // A reader that has blocked redo is disconnected now.
+        let switches = shared.faults.get();
+        let rate = switches.redo_rate.filter(|rate| *rate > 0).or(switches.disk_rate);
+        let redo_takes = crate::store::pace::time_for(longest_queue, rate);
+        self.state().redo_takes = redo_takes;
         self.turn(Role::Primary, Some((crown, reign)))?;
         tracing::info!(group = self.name, "the local replica is the primary replica now (41074)");
-        shared.commit_after(shared.faults.get().recovers_in);
+        shared.commit_after(switches.recovers_in + redo_takes);
         self.spawn(keep_configuration(self.clone()));
         self.spawn(super::serve::call_replicas(self.clone()));
         self.reconcile();

@@ -177,6 +177,22 @@ impl Backup {
         }
     }
 
+    /// The bytes that SQL Server would have to move now.
+    pub fn bytes(&self) -> u64 {
+        let chain = self.claim.0.chain(self.database.name());
+        let since = match self.order.kind {
+            // The stand-in cannot tell which pages were changed. Their log is at least as large.
+            Kind::Differential => chain.base.map(|base| base.lsn),
+            Kind::Log => chain.backed_up,
+            Kind::Full => None,
+        };
+        let size = self.database.size();
+        match since.map(|since| self.database.log_bytes_after(since.position)) {
+            Some(log) if self.order.kind == Kind::Log => log,
+            changed => changed.map_or(size, |bytes| bytes.min(size)),
+        }
+    }
+
     /// Returns the header and the content of the backup, as the database is now.
     pub fn read(&self) -> SqlResult<(Header, Vec<u8>)> {
         let (shared, name) = (&self.claim.0, self.database.name());
@@ -192,6 +208,7 @@ impl Backup {
             paths: entry.paths,
             chain: entry.chain,
             data_size: self.database.size(),
+            counted_size: self.bytes(),
             started: self.started,
             zone: shared.clock.zone(),
             zone_name: shared.clock.named_zone().and_then(|zone| zone.iana_name()).map(Into::into),

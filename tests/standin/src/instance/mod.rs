@@ -6,6 +6,7 @@ mod checks;
 mod files;
 mod listen;
 mod log_folder;
+pub mod log_space;
 mod own_commits;
 pub mod restore;
 mod shared;

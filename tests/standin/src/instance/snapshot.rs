@@ -1,11 +1,14 @@
 //! The state of an instance at one moment, as plain data for the catalog views and DMVs.
 
 use super::{DatabaseEntry, Shared, sickness::Damage};
-use crate::group::{
-    Group,
-    config::ReplicaConfig,
-    connections::Connection,
-    roles::{Role, Seeding, State},
+use crate::{
+    group::{
+        Group,
+        config::ReplicaConfig,
+        connections::Connection,
+        roles::{Role, Seeding, State},
+    },
+    store::database::Database,
 };
 use std::{
     collections::BTreeMap,
@@ -98,12 +101,28 @@ pub struct CopyMoment {
     pub redone: u64,
     /// Time at which the last redone record was written, in microseconds since 1970.
     pub committed_at: Option<i64>,
+    /// `log_send_queue_size` and `redo_queue_size`, in KB.
+    pub send_queue: u64,
+    pub redo_queue: u64,
 }
 
 impl CopyMoment {
-    /// `redo_queue_size` in KB. Each record counts as one KB.
-    pub fn redo_queue(&self) -> u64 {
-        self.hardened.saturating_sub(self.redone)
+    /// The copy that has these positions in the log of this instance.
+    fn at(database: Option<&Database>, hardened: u64, redone: u64) -> Self {
+        // Each record counts as at least one KB.
+        let queue = |after: u64, upto: u64| {
+            let bytes = database.map_or(0, |it| it.log_bytes_between(after, upto));
+            upto.saturating_sub(after).max(bytes >> 10)
+        };
+        Self {
+            state: 0,
+            suspended: None,
+            hardened,
+            redone,
+            committed_at: database.and_then(|it| it.time_at(redone)),
+            send_queue: queue(hardened, database.map_or(0, Database::end)),
+            redo_queue: queue(redone, hardened),
+        }
     }
 }
 
@@ -232,6 +251,7 @@ fn local_copy(
         {
             0
         }
+        Role::Secondary if state.primary_recovers => 0,
         Role::Primary => {
             if synchronous {
                 2
@@ -249,7 +269,7 @@ fn local_copy(
         Role::Secondary | Role::Resolving => 0,
     };
     let (hardened, redone) = database.positions();
-    Some(CopyMoment { state, suspended, hardened, redone, committed_at: database.time_at(redone) })
+    Some(CopyMoment { state, suspended, ..CopyMoment::at(Some(&database), hardened, redone) })
 }
 
 fn remote_copies(
@@ -278,7 +298,7 @@ fn remote_copies(
             let suspended =
                 partner.and_then(|partner| partner.suspended.get(name)).copied().or(own);
             let value = match (connected, hardened) {
-                _ if suspended.is_some() => 0,
+                _ if suspended.is_some() || group.shows_recovery_on_secondaries(state) => 0,
                 _ if shared.damage_of(name).is_some()
                     && shared.faults.get().damage_shows_on_secondaries =>
                 {
@@ -289,12 +309,9 @@ fn remote_copies(
                 _ => 0,
             };
             let redone = partner.and_then(|partner| partner.redone.get(name)).copied().unwrap_or(0);
-            let committed_at = shared.database(name).and_then(|database| database.time_at(redone));
-            let hardened = hardened.unwrap_or(0);
-            (
-                replica.clone(),
-                CopyMoment { state: value, suspended, hardened, redone, committed_at },
-            )
+            let copy =
+                CopyMoment::at(shared.database(name).as_deref(), hardened.unwrap_or(0), redone);
+            (replica.clone(), CopyMoment { state: value, suspended, ..copy })
         })
         .collect()
 }

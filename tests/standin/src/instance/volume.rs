@@ -45,50 +45,48 @@ impl Shared {
         free.saturating_add(self.total_bytes(volume) - USUAL_SIZE)
     }
 
-    /// The free bytes of the switch, less what data files have grown by, and less the log that no
-    /// longer fits into a new log file while it waits for a backup. What other switches add to
-    /// each user database takes room, too.
+    /// The free bytes of the switch, less what the files of databases have grown by.
     pub fn free_bytes(&self, volume: Volume) -> i64 {
-        let chains: Vec<_> = self
-            .entries()
-            .iter()
-            .map(|(name, entry)| (name.clone(), entry.chain.backed_up))
-            .collect();
-        let switches = self.faults.get();
-        let has_logs = (volume == Volume::Log) == self.config.log_folder.is_some();
-        let grown = chains.into_iter().filter_map(|(name, backed_up)| {
-            let database = self.database(&name)?;
-            let added = |bytes: u64| if SYSTEM.contains(&name.as_str()) { 0 } else { bytes };
+        let names: Vec<_> = self.entries().keys().cloned().collect();
+        let container = self.faults.get().container_bytes.unsigned_abs();
+        let grown = names.into_iter().filter_map(|name| {
+            let container = if SYSTEM.contains(&name.as_str()) { 0 } else { container };
             let data = match volume {
-                Volume::Data => {
-                    database.size() - FIRST_SIZE + added(switches.container_bytes.unsigned_abs())
-                }
+                Volume::Data => self.database(&name)?.size() - FIRST_SIZE + container,
                 Volume::Log => 0,
             };
-            if !has_logs {
-                return Some(data);
-            }
-            let unsaved = backed_up
-                .map_or(0, |lsn| database.log_bytes_after(lsn.position) * switches.log_weight);
-            Some(data + unsaved.saturating_sub(FIRST_SIZE).max(added(switches.grown_log_bytes)))
+            let log = if volume == self.log_volume() { self.log_space(&name).total } else { 0 };
+            Some(data + log.saturating_sub(FIRST_SIZE))
         });
         self.room(volume).saturating_sub_unsigned(grown.sum()).max(0)
     }
 
-    /// No user database takes a write while a volume is full (SQL Server docs, "Troubleshoot a
-    /// full transaction log"). SQL Server would first use up the room inside its files.
+    fn log_volume(&self) -> Volume {
+        if self.config.log_folder.is_some() { Volume::Log } else { Volume::Data }
+    }
+
+    /// No user database takes a write while a volume is full, unless its log file has grown before
+    /// and has room inside (SQL Server docs, "Troubleshoot a full transaction log").
     pub fn has_room(&self, database: &str) -> SqlResult<()> {
-        // Databases in memory cannot fill so much, and counting would slow every write down.
-        let is_light = self.faults.get().log_weight == 1;
-        let has_room =
-            |volume| is_light && self.room(volume) >= 8 << 30 || self.free_bytes(volume) > 0;
-        if SYSTEM.contains(&database) || [Volume::Data, Volume::Log].into_iter().all(has_room) {
+        if SYSTEM.contains(&database) {
             return Ok(());
         }
+        let log = self.log_space(database);
+        // Counting the files of all databases would slow every write down.
+        let is_small = log.total == FIRST_SIZE && self.faults.get().log_weight == 1;
+        let has_room = |volume| {
+            is_small && self.room(volume) >= 8 << 30
+                || self.free_bytes(volume) > 0
+                || volume == self.log_volume() && self.room(volume) > 0 && log.has_room_inside()
+        };
+        if [Volume::Data, Volume::Log].into_iter().all(has_room) {
+            return Ok(());
+        }
+        let (_, wait) = log.wait();
         Err(Message::new(
             9002,
             17,
-            format!("The transaction log for database '{database}' is full due to 'LOG_BACKUP'."),
+            format!("The transaction log for database '{database}' is full due to '{wait}'."),
         ))
     }
 }

@@ -12,6 +12,7 @@ use super::{
     files::connections,
     image::{Image, image_name},
     log::{Log, Record},
+    pace::Pace,
 };
 pub use super::{
     files::{Parameters, RowSet, rows},
@@ -66,6 +67,10 @@ pub struct Database {
     /// Records after this position are never removed from the log.
     pub(super) kept: AtomicU64,
     pub(super) clock: Clock,
+    /// On a secondary: up to where the log is acknowledged, and how far its redo is.
+    pub(super) redo: Mutex<(u64, Pace)>,
+    /// The most that the log has needed since the database was opened.
+    pub(super) log_file_bytes: AtomicU64,
     /// The error for any use of a damaged database.
     refusal: Mutex<Option<Message>>,
 }
@@ -109,6 +114,8 @@ impl Database {
             generation: AtomicU64::new(0),
             kept: AtomicU64::new(u64::MAX),
             clock,
+            redo: Mutex::default(),
+            log_file_bytes: AtomicU64::new(0),
             refusal: Mutex::default(),
         }))
     }
@@ -435,6 +442,7 @@ impl Database {
     /// Cuts the log after `lsn`, because the rest was not acknowledged. Returns an error if the
     /// image already contains later records.
     pub fn cut(&self, lsn: u64) -> io::Result<()> {
+        *lock(&self.redo) = Default::default();
         let mut files = lock(&self.files);
         if lsn < files.image.0 {
             return Err(io::Error::other("the image holds more than that"));

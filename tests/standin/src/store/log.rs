@@ -6,7 +6,7 @@
 //! has the same number and fork in both. SQL Server calls this the recovery fork (SQL Server docs,
 //! "Recovery paths").
 
-use super::disk::Disk;
+use super::{disk::Disk, size::LOG_BYTES};
 use serde::{Deserialize, Serialize};
 use std::io;
 
@@ -44,17 +44,16 @@ const FORGOTTEN: u64 = 200;
 
 impl Record {
     /// Approximate size of the record in bytes.
-    fn bytes(&self) -> u64 {
-        let cell = |cell: &Cell| match cell {
-            Cell::Text(text) => text.len(),
-            Cell::Blob(bytes) => bytes.len(),
+    pub fn bytes(&self) -> u64 {
+        let parameter = |(name, cell): &(String, Cell)| match cell {
+            Cell::Integer(bytes) if name == LOG_BYTES => bytes.unsigned_abs(),
+            Cell::Text(text) => text.len() as u64,
+            Cell::Blob(bytes) => bytes.len() as u64,
             _ => 8,
         };
-        let parameters = |statement: &Statement| {
-            statement.parameters.iter().map(|(_, value)| cell(value)).sum::<usize>()
-        };
-        let statements: usize = self.statements.iter().map(|s| s.sql.len() + parameters(s)).sum();
-        64 + statements as u64
+        let statement =
+            |it: &Statement| it.sql.len() as u64 + it.parameters.iter().map(parameter).sum::<u64>();
+        64 + self.statements.iter().map(statement).sum::<u64>()
     }
 }
 
@@ -68,6 +67,10 @@ pub struct Log {
     /// if they are still here because no image has them yet.
     pub truncated: u64,
     records: Vec<Record>,
+    /// For each record, the bytes before it, counted from any point.
+    offsets: Vec<u64>,
+    /// The same for the next record.
+    next_offset: u64,
 }
 
 impl Log {
@@ -88,7 +91,8 @@ impl Log {
     /// Approximate number of bytes after `lsn`. Removed records are counted with an assumed size.
     pub fn bytes_after(&self, lsn: u64) -> u64 {
         let forgotten = self.base.saturating_sub(lsn) * FORGOTTEN;
-        forgotten + self.after(lsn).iter().map(Record::bytes).sum::<u64>()
+        let first = self.records.len() - self.after(lsn).len();
+        forgotten + self.offsets.get(first).map_or(0, |offset| self.next_offset - offset)
     }
 
     /// Time at which the record at `lsn` was written. `None`: the record is not in this log.
@@ -148,12 +152,18 @@ impl Log {
 
     /// Adds records in memory only. They have to follow on the last record.
     pub fn push(&mut self, records: &[Record]) {
-        self.records.extend_from_slice(records);
+        for record in records {
+            self.offsets.push(self.next_offset);
+            self.next_offset += record.bytes();
+            self.records.push(record.clone());
+        }
     }
 
     /// Removes the records after `lsn`.
     pub fn cut(&mut self, lsn: u64) {
         self.records.retain(|record| record.lsn <= lsn);
+        let removed = self.offsets.split_off(self.records.len());
+        self.next_offset = removed.first().copied().unwrap_or(self.next_offset);
         self.truncated = self.truncated.min(lsn);
     }
 
@@ -162,6 +172,7 @@ impl Log {
         if let Some(fork) = self.fork_at(lsn) {
             (self.base, self.base_fork) = (lsn, fork);
             self.records.retain(|record| record.lsn > lsn);
+            self.offsets.drain(..self.offsets.len() - self.records.len());
         }
     }
 
@@ -176,10 +187,10 @@ impl Log {
         let bytes = disk.read(name)?.unwrap_or_default();
         let ([base, base_fork, truncated], mut rest) =
             parse_base(&bytes).unwrap_or(([image, image_fork, 0], &bytes));
-        let mut log = Self { base, base_fork, truncated, records: Vec::new() };
+        let mut log = Self { base, base_fork, truncated, ..Self::default() };
         while let Some((record, tail)) = parse(rest) {
             if record.lsn == log.end() + 1 {
-                log.records.push(record);
+                log.push(&[record]);
             }
             rest = tail;
         }

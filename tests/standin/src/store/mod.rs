@@ -5,6 +5,8 @@ pub mod disk;
 mod files;
 mod image;
 pub mod log;
+pub mod pace;
+pub mod size;
 #[cfg(test)]
 mod tests;
 pub mod transaction;

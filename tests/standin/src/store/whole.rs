@@ -130,7 +130,7 @@ impl Database {
 
     /// The size of the data file in bytes.
     pub fn size(&self) -> u64 {
-        self.used().next_multiple_of(64 << 10).max(FIRST_SIZE)
+        self.used().next_multiple_of(64 << 10).max(FIRST_SIZE) + self.counted_bytes()
     }
 
     /// The number of faults that SQLite finds in pages, indexes and constraints.

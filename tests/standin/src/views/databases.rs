@@ -177,8 +177,8 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "service_broker_guid" => {
             Value::Guid(uuid::Uuid::from_u128(u128::from(database.entry.id.unsigned_abs())))
         }
-        "log_reuse_wait" => int(super::log::holdup(state, name).wait().0),
-        "log_reuse_wait_desc" => text(super::log::holdup(state, name).wait().1),
+        "log_reuse_wait" => int(state.server.instance.shared().log_space(name).wait().0),
+        "log_reuse_wait_desc" => text(state.server.instance.shared().log_space(name).wait().1),
         "replica_id" => maybe(database.group, |(replica, _)| Value::Guid(replica)),
         "group_database_id" => maybe(database.group, |(_, id)| Value::Guid(id)),
         "is_encrypted" => Value::Bit(database.entry.chain.key.as_ref().is_some_and(|key| key.used)),
@@ -224,8 +224,11 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
             let data = !file.is_log;
             let (base, redo) =
                 (entry.chain.base.filter(|_| data), entry.redo(&database).filter(|_| data));
-            let switches = state.server.instance.faults().get();
-            let grown = if data || entry.id <= 4 { 0 } else { switches.grown_log_bytes };
+            let bytes = match id {
+                1 => database.size(),
+                _ if data => FIRST_SIZE,
+                _ => state.server.instance.shared().log_space(name).total,
+            };
             rows.push(vec![
                 int(entry.id),
                 int(id),
@@ -235,7 +238,7 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
                 text(file.path),
                 int(entry.restoring && data),
                 text(if entry.restoring && data { "RESTORING" } else { "ONLINE" }),
-                int(if id == 1 { database.size() } else { FIRST_SIZE + grown } as i64 / 8_192),
+                int(bytes as i64 / 8_192),
                 maybe(base, |base| lsn(base.lsn)),
                 maybe(base, |base| Value::Guid(base.set)),
                 maybe(base, |base| Value::DateTime(base.at)),

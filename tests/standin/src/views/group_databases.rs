@@ -120,7 +120,6 @@ fn database_states(state: &State, _: &str) -> Rows {
     for group in moments(state) {
         for (name, database) in &group.databases {
             let id = state.database_id(name);
-            let end = database.local.as_ref().map_or(0, |copy| copy.hardened);
             for (replica, config) in &group.config.replicas {
                 let Some(copy) = copy(group, database, replica) else { continue };
                 // A distributed group has one row: that of the other side, on the global primary.
@@ -137,14 +136,7 @@ fn database_states(state: &State, _: &str) -> Rows {
                     ..copy.clone()
                 });
                 let copy = stopped.as_ref().unwrap_or(copy);
-                rows.push(database_state(
-                    state,
-                    group,
-                    database,
-                    (replica, config.id),
-                    copy,
-                    (id, end),
-                ));
+                rows.push(database_state(state, group, database, (replica, config.id), copy, id));
             }
         }
     }
@@ -174,7 +166,7 @@ fn database_state(
     database: &GroupDatabaseMoment,
     (replica, replica_id): (&str, uuid::Uuid),
     copy: &CopyMoment,
-    (id, end): (Option<i64>, u64),
+    id: Option<i64>,
 ) -> Vec<Value> {
     let local = replica == group.me;
     let primary = local && group.role == Role::Primary;
@@ -213,9 +205,9 @@ fn database_state(
         other(now.clone()),
         other(lsn(copy.redone)),
         other(now),
-        other(int(i64::try_from(end.saturating_sub(copy.hardened)).unwrap_or(0))),
+        other(int(i64::try_from(copy.send_queue).unwrap_or(0))),
         other(int(0)),
-        other(int(i64::try_from(copy.redo_queue()).unwrap_or(0))),
+        other(int(i64::try_from(copy.redo_queue).unwrap_or(0))),
         other(int(0)),
         int(0),
         end_of_log(state, group, copy),

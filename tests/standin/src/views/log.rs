@@ -2,10 +2,7 @@
 
 use super::{Rows, View, groups::STATE, int, text};
 use crate::{
-    backup::chain::{Chain, Lsn},
-    group::roles::Role,
-    store::{database::Database, whole::FIRST_SIZE},
-    tsql::state::State,
+    backup::chain::Lsn, group::roles::Role, instance::log_space::LogSpace, tsql::state::State,
     value::Value,
 };
 
@@ -41,52 +38,6 @@ pub(super) const VIEWS: &[View] = &[
     },
 ];
 
-/// From which record on SQL Server cannot truncate the log, and why: the number is `log_reuse_wait`
-/// in sys.databases.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Holdup {
-    after: u64,
-    wait: u8,
-}
-
-impl Holdup {
-    /// `log_reuse_wait` and `log_reuse_wait_desc`.
-    pub(super) fn wait(self) -> (i64, &'static str) {
-        let desc = match self.wait {
-            2 => "LOG_BACKUP",
-            4 => "ACTIVE_TRANSACTION",
-            9 => "AVAILABILITY_REPLICA",
-            _ => "NOTHING",
-        };
-        (i64::from(self.wait), desc)
-    }
-
-    fn or(self, after: u64, wait: u8) -> Self {
-        if after < self.after { Self { after, wait } } else { self }
-    }
-}
-
-/// What prevents most of the log from being truncated: a record without a backup, or one that a
-/// secondary has not hardened.
-pub(super) fn holdup(state: &State, name: &str) -> Holdup {
-    let Some(database) = state.server.instance.shared().database(name) else {
-        return Holdup { after: 0, wait: 0 };
-    };
-    let mut holdup =
-        Holdup { after: database.end(), wait: if database.is_written() { 4 } else { 0 } };
-    let entry = state.snapshot().databases.get(name).map(|database| &database.entry);
-    if let Some(backed_up) = entry.and_then(|entry| entry.chain.backed_up) {
-        holdup = holdup.or(backed_up.position, 2);
-    }
-    for group in state.snapshot().groups.values().filter(|group| group.role == Role::Primary) {
-        let copies = group.databases.get(name).map(|database| database.remote.values());
-        for copy in copies.into_iter().flatten() {
-            holdup = holdup.or(copy.hardened, 9);
-        }
-    }
-    holdup
-}
-
 /// `datetime` 0, which stands for a log that was never backed up.
 const NEVER: i64 = -25_567 * 86_400_000_000;
 
@@ -97,16 +48,17 @@ fn log_stats(state: &State, _: &str) -> Rows {
     let lsn = |position| text(Lsn::of(position).text());
     let megabytes = |bytes: u64| Value::Float(bytes as f64 / 1_048_576.0);
     let rows = state.snapshot().databases.iter().filter_map(|(name, moment)| {
-        let (database, chain, holdup) =
-            (shared.database(name)?, &moment.entry.chain, holdup(state, name));
+        let database = shared.database(name)?;
+        let chain = &moment.entry.chain;
+        let space = shared.log_space(name);
         let secondary =
             shared.group_of(name).is_some_and(|group| group.state().role != Role::Primary);
         let own = |value: Value| if secondary { Value::Null } else { value };
-        let (total, used, since_backup) = sizes(state, &database, chain, holdup);
+        let LogSpace { total, used, since_backup, .. } = space;
         Some(vec![
             int(moment.entry.id),
             text(if moment.entry.full { "FULL" } else { "SIMPLE" }),
-            own(lsn(holdup.after)),
+            own(lsn(space.kept_after)),
             own(text(chain.next(database.end()).text())),
             own(int(37)),
             own(Value::Float(8.0)),
@@ -114,13 +66,13 @@ fn log_stats(state: &State, _: &str) -> Rows {
             own(megabytes(total)),
             own(int(1)),
             own(megabytes(used)),
-            own(text(holdup.wait().1)),
+            own(text(space.wait().1)),
             Value::DateTime(chain.log_backup.unwrap_or(NEVER)),
             own(text(chain.backed_up.map_or("00000000:00000000:0000".into(), Lsn::text))),
             own(megabytes(since_backup)),
-            own(lsn(holdup.after)),
+            own(lsn(space.kept_after)),
             own(megabytes(used)),
-            own(lsn(holdup.after)),
+            own(lsn(space.kept_after)),
             own(megabytes(used)),
             own(int(1)),
         ])
@@ -128,26 +80,11 @@ fn log_stats(state: &State, _: &str) -> Rows {
     rows.collect()
 }
 
-/// The size by which a full log grows, in bytes.
-const GROWTH: u64 = 64 << 20;
-/// The size that an empty log uses, in bytes.
-const LEAST_USED: u64 = 512 << 10;
-
-/// The bytes that a log has, that it uses, and that no backup has yet.
-fn sizes(state: &State, database: &Database, chain: &Chain, holdup: Holdup) -> (u64, u64, u64) {
-    let weight = state.server.instance.faults().get().log_weight;
-    let used = LEAST_USED + database.log_bytes_after(holdup.after) * weight;
-    let total = FIRST_SIZE + used.saturating_sub(FIRST_SIZE).div_ceil(GROWTH) * GROWTH;
-    (total, used, chain.backed_up.map_or(0, |lsn| database.log_bytes_after(lsn.position) * weight))
-}
-
 fn space_usage(state: &State, database: &str) -> Rows {
     let found =
         state.snapshot().databases.iter().find(|(name, _)| name.eq_ignore_ascii_case(database));
     let Some((name, moment)) = found else { return vec![] };
-    let Some(database) = state.server.instance.shared().database(name) else { return vec![] };
-    let (total, used, since_backup) =
-        sizes(state, &database, &moment.entry.chain, holdup(state, name));
+    let LogSpace { total, used, since_backup, .. } = state.server.instance.shared().log_space(name);
     let bytes = |bytes: u64| int(i64::try_from(bytes).unwrap_or(i64::MAX));
     let percent = used as f64 * 100.0 / total as f64;
     vec![vec![

@@ -173,7 +173,9 @@ impl Job<'_> {
     /// CHECKSUM.
     async fn content(&self, set: &Set) -> SqlResult<Option<Vec<u8>>> {
         let instance = &self.session.server.instance;
-        self.progress.wait(instance.shared().between(instance.faults().get().restores_take)).await;
+        let switches = instance.faults().get();
+        let moving = crate::store::pace::time_for(set.header.counted_size, switches.disk_rate);
+        self.progress.wait(instance.shared().between(switches.restores_take) + moving).await;
         let (mut content, moved) =
             (Vec::with_capacity(set.header.size as usize), self.progress.counter(set.header.size));
         for reader in &set.readers {

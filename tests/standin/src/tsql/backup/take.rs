@@ -142,13 +142,9 @@ impl Job<'_> {
         }
         let (shared, switches) = (server.instance.shared(), server.instance.faults().get());
         let early = log.then(|| backup.read()).transpose()?;
-        self.progress
-            .wait(shared.between(if log {
-                switches.log_backups_take
-            } else {
-                switches.backups_take
-            }))
-            .await;
+        let least = if log { switches.log_backups_take } else { switches.backups_take };
+        let moving = crate::store::pace::time_for(backup.bytes(), switches.disk_rate);
+        self.progress.wait(shared.between(least) + moving).await;
         let (header, content) = early.map_or_else(|| backup.read(), Ok)?;
         let header =
             Header { finished: server.now(), created: server.catalog.read().created, ..header };

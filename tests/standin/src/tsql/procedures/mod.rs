@@ -5,6 +5,7 @@ mod applock;
 mod configure;
 mod given;
 mod linked;
+mod load;
 mod master_key;
 mod system;
 
@@ -40,6 +41,7 @@ fn parameters_of(procedure: &str) -> &'static [&'static str] {
         "sp_server_diagnostics" => &["@repeat_interval"],
         "xp_readerrorlog" => &["@p1", "@p2", "@p3"],
         "xp_msver" => &["@optname"],
+        "sp_standin_load" => &["@log_bytes", "@data_bytes"],
         "sp_configure" => &["@configname", "@configvalue"],
         "sp_addlinkedserver" => &[
             "@server",
@@ -128,6 +130,7 @@ impl Session {
                 return Err(not_supported("xp_readerrorlog for other lines or logins").into());
             }
             "xp_msver" => self.show_version(given, out),
+            "sp_standin_load" => self.load(given).await?,
             "sp_configure" => {
                 let result = self.configure(given, out);
                 return self.status_of(result, out);

@@ -29,6 +29,7 @@ mod sessions;
 mod setup;
 mod sickness;
 mod sides;
+mod size;
 mod tools;
 mod triggers;
 mod upkeep;
