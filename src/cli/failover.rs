@@ -24,12 +24,14 @@ pub async fn failover(
     session: KubeSession,
     group: &str,
     target: Option<String>,
+    immediate: bool,
 ) -> Result<String, String> {
-    ask(
-        &session,
-        FailoverSpec { availability_group: group.into(), target, ..FailoverSpec::default() },
-    )
-    .await
+    ask(&session, FailoverSpec { target, ..planned(group, immediate) }).await
+}
+
+pub(super) fn planned(group: &str, immediate: bool) -> FailoverSpec {
+    let immediate = immediate.then_some(true);
+    FailoverSpec { availability_group: group.into(), immediate, ..FailoverSpec::default() }
 }
 
 /// Has Quorate carry out a request, and waits for its end. Meanwhile it prints what the request

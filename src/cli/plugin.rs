@@ -71,6 +71,9 @@ pub enum PluginCommand {
         /// Make the group's twin the leader instead
         #[arg(long, conflicts_with = "to")]
         to_twin: bool,
+        /// Wait neither for redo nor for long transactions, although writes may stop for long
+        #[arg(long)]
+        immediate: bool,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -265,14 +268,12 @@ impl PluginCommand {
                 }
                 answer => answer.map(|(text, _)| text),
             },
-            Self::Failover { group, to, to_twin, cluster } => paragraph(cluster.with_group(
-                &group,
-                Changes,
-                async |session, name| match to_twin {
-                    true => twin::hand_over(session, name).await,
-                    false => failover::failover(session, name, to).await,
-                },
-            )),
+            Self::Failover { group, to, to_twin, immediate, cluster } => paragraph(
+                cluster.with_group(&group, Changes, async |session, name| match to_twin {
+                    true => twin::hand_over(session, name, immediate).await,
+                    false => failover::failover(session, name, to, immediate).await,
+                }),
+            ),
             Self::Force { group, to, accept, cluster, .. } => force(&group, to, accept, &cluster),
             Self::Selftest { wanted, cluster } => {
                 match cluster.with(|session| selftest::run(session, &cluster, &wanted)) {

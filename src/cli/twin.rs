@@ -2,7 +2,7 @@
 
 use super::{
     KubeSession,
-    failover::ask,
+    failover::{ask, planned},
     force::{Accept, forced},
     screen::wrapped,
 };
@@ -35,16 +35,16 @@ pub async fn card(session: KubeSession, group: &str) -> Result<String, String> {
 }
 
 /// Gives the lead to the twin, without loss.
-pub async fn hand_over(session: KubeSession, name: &str) -> Result<String, String> {
+pub async fn hand_over(
+    session: KubeSession,
+    name: &str,
+    immediate: bool,
+) -> Result<String, String> {
     let group: AvailabilityGroup = session.find(name).await?;
     let record =
         group.status.and_then(|status| status.election?.twin).ok_or_else(|| no_twin(name))?;
     let leader = Some(record.twin.to_string());
-    ask(
-        &session,
-        FailoverSpec { availability_group: name.into(), leader, ..FailoverSpec::default() },
-    )
-    .await
+    ask(&session, FailoverSpec { leader, ..planned(name, immediate) }).await
 }
 
 /// Makes a group the leader although commits may be lost.

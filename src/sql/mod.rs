@@ -20,6 +20,7 @@ pub mod script;
 mod secret;
 pub mod space;
 pub mod statement;
+pub mod transactions;
 pub mod twin;
 pub mod watchdog;
 

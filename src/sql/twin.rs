@@ -8,7 +8,7 @@ use super::{
     hex, is_hex,
 };
 use crate::{
-    decide::observation::twin::{Heartbeat, HeldLog, OwnInstance, Reading, Row},
+    decide::observation::twin::{Heartbeat, OwnInstance, Reading, Row},
     model::{
         GroupName, Lsn, format,
         managed::Hidden,
@@ -23,7 +23,7 @@ use std::{
     time::Duration,
 };
 
-/// The probe of an own instance: that of an upgrade, after four result sets of its own. It runs as
+/// The probe of an own instance: that of an upgrade, after three result sets of its own. It runs as
 /// `quorate_look`.
 pub fn probe(query: &LinkQuery<'_>) -> String {
     format!(
@@ -38,11 +38,6 @@ FROM sys.dm_hadr_database_replica_states AS ds
 JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
 JOIN sys.databases AS d ON d.database_id = ds.database_id
 WHERE g.is_distributed = 1 AND ds.is_local = 0 OR g.name = {} AND ds.is_local = 1;
-SELECT d.name, CAST(l.active_log_size_mb * 1048576 AS bigint) AS bytes, v.total_bytes, v.available_bytes
-FROM sys.databases AS d
-CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
-CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
-WHERE d.state = 0 AND d.log_reuse_wait_desc = N'AVAILABILITY_REPLICA';
 IF OBJECT_ID(N'master.dbo.quorate_twin') IS NULL
     SELECT 1 AS nothing WHERE 1 = 0;
 ELSE
@@ -72,10 +67,10 @@ pub fn read_probe(
 
 fn read_own(
     group: &GroupName,
-    sets: &[Vec<tiberius::Row>; 4],
+    sets: &[Vec<tiberius::Row>; 3],
     instance: &mut OwnInstance,
 ) -> Result<(), String> {
-    let [links, commits, held, table] = sets.each_ref().map(|rows| rows.iter().map(Cells));
+    let [links, commits, table] = sets.each_ref().map(|rows| rows.iter().map(Cells));
     for row in links {
         let (Some(link), Some(member)) =
             (row.name::<GroupName>("link")?, row.name("replica_server_name")?)
@@ -103,13 +98,6 @@ fn read_own(
         } else if link_number(&of).is_some() {
             instance.arrived.insert(name, commit);
         }
-    }
-    for row in held {
-        let size = row.number("total_bytes")?.unwrap_or_default();
-        let free = row.number("available_bytes")?;
-        let percent = size.saturating_sub(free.unwrap_or(size)).saturating_mul(100) / size.max(1);
-        let bytes = row.number("bytes")?.unwrap_or_default();
-        instance.held.extend(row.name("name")?.map(|name| (name, HeldLog { bytes, percent })));
     }
     for row in table {
         instance.row = row.text("told")?.and_then(|json| serde_json::from_str(&json).ok());

@@ -122,13 +122,6 @@ fn a_claim_is_left_alone_without_facts_a_maximum_or_a_valid_spec() {
 }
 
 #[test]
-fn the_logs_of_the_primary_can_grow_until_their_volume_has_the_maximum() {
-    assert!(growth::logs_can_grow(&observed([99, 100, 100], None)));
-    assert!(!growth::logs_can_grow(&observed([100, 99, 99], None)));
-    assert!(!growth::logs_can_grow(&Observation { claims: None, ..observed([20; 3], None) }));
-}
-
-#[test]
 fn a_large_log_is_reported_with_what_it_waits_for() {
     for (waits_for, minutes, cause) in [
         ("LOG_BACKUP", 60, None),

@@ -112,7 +112,7 @@ async fn a_switchover_by_command_ends_when_clients_can_write_again() {
     let client = stage.client(1, Duration::from_millis(200));
     let ask = |target: &str| {
         let target = Some(target.to_owned());
-        failover(person(&stage), "orders", target)
+        failover(person(&stage), "orders", target, false)
     };
     let said = ask("orders-2").await.unwrap();
     stage.check(

@@ -59,6 +59,7 @@ mod reports;
 mod requirements;
 mod returns;
 mod roles;
+mod size;
 mod snapshots;
 mod states;
 mod stream;

@@ -106,6 +106,9 @@ pub struct FailoverSpec {
     /// it. If `leader` is this group, it may lead even though an upgrade has switched its users to
     /// a new version. Default: false.
     pub resume_databases: Option<bool>,
+    /// If true, a planned request waits neither for log that the new primary has yet to redo, nor
+    /// for long transactions. No data is lost, but writes may stop for long. Default: false.
+    pub immediate: Option<bool>,
     /// Seconds until a request that has not started expires: 1 to 86400. Default: 300.
     #[x_kube(validation =
         Rule::new("self >= 1 && self <= 86400")

@@ -283,6 +283,7 @@ fn request_of(request: &Failover, wall: Timestamp) -> Request {
         target: spec.target.as_ref().and_then(|name| ReplicaName::new(name).ok()),
         expected_epoch: spec.expected_epoch.and_then(|epoch| u64::try_from(epoch).ok()),
         resume: spec.resume_databases.unwrap_or_default(),
+        immediate: spec.immediate.unwrap_or_default(),
         expired: age_seconds(request, wall) > request.expires_after_seconds(),
         epoch: request.status.as_ref().and_then(|status| status.epoch?.try_into().ok()),
         message: request

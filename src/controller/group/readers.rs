@@ -11,8 +11,8 @@ use crate::{
         managed::ManagedReader,
         readers::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
-            free_space::FreeSpace, log_backups::LogBackups, lost_events::LostEvents,
-            missing_pods::MissingPods, orphaned_users::OrphanedUsers,
+            free_space::FreeSpace, log_backups::LogBackups, long_transactions::LongTransactions,
+            lost_events::LostEvents, missing_pods::MissingPods, orphaned_users::OrphanedUsers,
             unlisted_logins::UnlistedLogins, upgrade::UpgradeCheck, users::Users,
         },
         twin::TwinReader,
@@ -50,6 +50,7 @@ readers! {
     log_backups: LogBackups,
     unlisted_logins: UnlistedLogins,
     free_space: FreeSpace,
+    long_transactions: LongTransactions,
     // The order of the next five fields matters. `upgrade` and `twin` determine the group's role.
     // The role determines which server objects are copied (`managed`) and whether `backups` run.
     // `backups` determines in which databases `users` are read.

@@ -5,6 +5,7 @@ pub mod claims;
 pub mod diagnostics;
 pub mod free_space;
 pub mod log_backups;
+pub mod long_transactions;
 pub mod lost_events;
 pub mod missing_pods;
 pub mod orphaned_users;

@@ -329,6 +329,7 @@ fn request_of(request: &Failover, wall: Timestamp) -> Option<LeaderRequest> {
         forced: spec.mode == FailoverRequestMode::Forced,
         expected_era: spec.expected_era,
         discards: spec.resume_databases.unwrap_or_default(),
+        immediate: spec.immediate.unwrap_or_default(),
         age: Duration::from_secs(age.try_into().unwrap_or_default()),
         expired: age > request.expires_after_seconds(),
         message: request

@@ -119,19 +119,6 @@ fn for_restores(observation: &Observation, volume: &str) -> impl Iterator<Item =
     of_jobs.chain(of_imports).filter_map(move |problem| problem.needed_bytes.get(volume).copied())
 }
 
-/// Whether the volume with the primary's logs is below its maximum.
-pub fn logs_can_grow(observation: &Observation) -> bool {
-    let all = claim::all(&observation.group);
-    let of_primary = |volume| {
-        let name = claim::name(volume, observation.primary_name()?);
-        all.iter().find(|it| it.name == name)
-    };
-    of_primary(claim::LOG).or(of_primary(claim::DATA)).is_some_and(|claim| {
-        let capacity = facts(observation, claim).and_then(|it| it.capacity);
-        claim.max_size.zip(capacity).is_some_and(|(max_size, has)| has < bytes(max_size))
-    })
-}
-
 fn facts<'a>(observation: &'a Observation, claim: &Claim<'_>) -> Option<&'a ClaimFacts> {
     observation.claims.as_ref()?.get(&claim.name)
 }
@@ -242,7 +229,7 @@ fn stuck(observation: &Observation, log: &LargeLog) -> Option<String> {
         }
         "LOG_BACKUP" => ("its backups have stopped", "see condition Recoverable"),
         "AVAILABILITY_REPLICA" => (
-            "a replica, twin or stage has not received it",
+            "a replica, twin or stage has not received it, or not redone it",
             "bring that back or remove it; see conditions Synchronized and TwinFollows",
         ),
         "ACTIVE_TRANSACTION" => ("a transaction is still open", "find it with DBCC OPENTRAN"),

@@ -19,6 +19,7 @@ pub mod maintain;
 pub mod managed;
 pub mod observation;
 pub mod part;
+pub mod pause;
 pub mod plan;
 mod processes;
 pub mod proof;

@@ -47,6 +47,7 @@ impl LinkQuery<'_> {
             SEEDINGS.to_string(),
             TRANSFERS.to_string(),
             databases_batch(),
+            LOG_SPACE.to_string(),
             sessions_batch(),
             format!(
                 "SELECT l.name, l.sid, CAST(l.is_disabled AS int) AS disabled, \
@@ -172,6 +173,15 @@ LEFT JOIN sys.availability_groups AS g ON g.group_id = r.group_id
 WHERE d.database_id > 4;")
 }
 
+/// File 2 is the log.
+const LOG_SPACE: &str = "\
+SELECT d.name, d.log_reuse_wait_desc, CAST(l.active_log_size_mb * 1048576 AS bigint) AS active_bytes,
+       CAST(l.total_log_size_mb * 1048576 AS bigint) AS file_bytes, v.available_bytes
+FROM sys.databases AS d
+CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
+CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
+WHERE d.database_id > 4 AND d.state = 0 AND d.log_reuse_wait_desc IN (N'AVAILABILITY_REPLICA', N'LOG_BACKUP');";
+
 /// Most sessions in one answer. With the longest possible names, they take three of the four MiB
 /// that an answer may have.
 const MAX_SESSIONS: u32 = 3_000;
@@ -213,7 +223,6 @@ fn inside_batch(database: &DatabaseName) -> String {
     let text = format!(
         "SET LOCK_TIMEOUT 500; USE {}; SELECT {name} AS inside, p.name, CAST(p.value AS \
          nvarchar(4000)) AS value FROM {}; SELECT {name} AS inside, \
-         CAST(CEILING(l.used_log_space_in_percent) AS bigint) AS log_used, \
          l.log_space_in_bytes_since_last_backup AS log_bytes FROM sys.dm_db_log_space_usage AS l;",
         database.quoted(),
         readable(

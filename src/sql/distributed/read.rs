@@ -3,7 +3,7 @@
 use crate::{
     decide::distributed::{
         ClientSession, CopyFacts, Inside, LinkFacts, LinkMember, LinkProbe, LinkedDatabase,
-        LinkedGroup, LinkedReplica, LinkedServer, Mark, Marks, PartnerTrust, Seeding,
+        LinkedGroup, LinkedReplica, LinkedServer, LogSpace, Mark, Marks, PartnerTrust, Seeding,
     },
     model::{DatabaseName, GroupName, LoginName, Lsn, ReplicaName, Role, managed::LoginFacts},
     sql::{
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use tiberius::Row;
 
 /// Number of result sets before those with the marks of databases.
-const FIXED_RESULT_SETS: usize = 12;
+const FIXED_RESULT_SETS: usize = 13;
 
 /// The facts in an answer to the probe of an instance of `group`.
 pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<LinkProbe, String> {
@@ -34,6 +34,7 @@ pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<LinkProbe, String>
         seedings,
         transfers,
         databases,
+        log_space,
         sessions,
         logins,
         fence,
@@ -43,6 +44,7 @@ pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<LinkProbe, String>
     read_groups(&mut facts, group, groups)?;
     read_members(&mut facts, members)?;
     facts.databases = read_databases(databases)?;
+    read_log_space(&mut facts, log_space)?;
     read_copies(&mut facts, group, copies)?;
     facts.seedings = read_seedings(seedings, transfers)?;
     facts.sessions = read_sessions(sessions)?;
@@ -178,11 +180,30 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, LinkedDatabase>
             end: lsn(&row, "last_lsn")?,
             own: None,
             log_wait: row.text("log_reuse_wait_desc")?.unwrap_or_default(),
+            log_space: None,
             inside: None,
         };
         databases.insert(name, facts);
     }
     Ok(databases)
+}
+
+/// A size that SQL Server does not report is unknown, and no lack of room.
+fn read_log_space(facts: &mut LinkProbe, rows: &[Row]) -> Result<(), String> {
+    for row in rows.iter().map(Cells) {
+        let Some(name) = row.name::<DatabaseName>("name")? else { continue };
+        let Some(database) = facts.databases.get_mut(&name) else { continue };
+        let Some(active) = row.number("active_bytes")? else { continue };
+        let Some(on_volume) = row.number("available_bytes")? else { continue };
+        let in_file = row.number("file_bytes")?.map_or(0, |file| file.saturating_sub(active));
+        database.log_space = Some(LogSpace {
+            active,
+            room: in_file.max(0).saturating_add(on_volume),
+            waits_for_copy: row.text("log_reuse_wait_desc")?.as_deref()
+                == Some("AVAILABILITY_REPLICA"),
+        });
+    }
+    Ok(())
 }
 
 /// The progress of one database in one direction. `machine` is the other end: `tcp://host:port`, or
@@ -314,7 +335,6 @@ fn read_insides(facts: &mut LinkProbe, sets: &[Vec<Row>]) -> Result<(), String> 
         };
         let Inside::Read(marks) = database.inside.get_or_insert_with(first) else { continue };
         if !mark {
-            marks.log_used_percent = row.number("log_used")?;
             marks.log_bytes = row.number("log_bytes")?;
             continue;
         }

@@ -196,6 +196,24 @@ fn a_transaction_that_is_open_for_long_is_waited_for_before_production_is_read_o
 }
 
 #[test]
+fn the_queues_of_each_secondary_of_both_groups_are_waited_for() {
+    let mut world = World::new();
+    reaches(&mut world, UpgradeStep::ReadyForUpgrade);
+    for (side, is_sent) in [(0, false), (0, true), (1, false), (1, true)] {
+        let mut observation = world.observe();
+        let slot = if side == 0 { &mut observation.production } else { &mut observation.stage };
+        let secondary = world::replica(side, 1);
+        let primary = slot.found.as_mut().unwrap().facts.get_mut(&world::replica(side, 0));
+        let member = primary.unwrap().group.as_mut().unwrap().members.get_mut(&secondary);
+        let copy = member.unwrap().databases.get_mut(&world::database()).unwrap();
+        *if is_sent { &mut copy.redo_queue } else { &mut copy.send_queue } = 50 << 20;
+        let plan = decide(&observation);
+        assert_eq!(plan.reason, Reason::NotReady, "{}", plan.message);
+        assert!(plan.message.contains(&format!("on {secondary} ")), "{}", plan.message);
+    }
+}
+
+#[test]
 fn a_person_may_give_up_until_users_are_led_away() {
     for step in UpgradeStep::VARIANTS
         .iter()

@@ -90,6 +90,7 @@ impl World {
             });
         let mut observation = Observation {
             spec_error: None,
+            long_transaction: None,
             claims: Some(claims.collect()),
             created: None,
             hibernation: None,

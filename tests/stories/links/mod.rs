@@ -129,13 +129,7 @@ async fn a_look_at_a_link_says_who_is_who_and_how_far_each_is() {
     assert!(database.writable && database.full_recovery && database.log_chain);
     assert_eq!((database.state.as_str(), &database.group), ("ONLINE", &Some(group_name("orders"))));
     assert!(database.own.as_ref().unwrap().committed.is_some());
-    assert!(
-        facts
-            .marks(&shop())
-            .unwrap()
-            .log_used_percent
-            .is_some_and(|percent| (1..100).contains(&percent))
-    );
+    assert!(facts.marks(&shop()).unwrap().log_bytes.is_some());
     for other in STAGE {
         assert_eq!(
             facts.trusted[&format!("shop_{other}")].certificate,

@@ -3,6 +3,7 @@
 use super::regions::*;
 use crate::{
     recovery::{azure, give_secret, open_bucket, setup},
+    size::{GIB, write_log},
     stage::{Setup, Stage, budget, clients::direct, seconds},
     world::bucket::{Azurite, Bucket},
 };
@@ -154,11 +155,10 @@ async fn cut_for_long(regions: &Regions, bucket: &Bucket) {
     let Regions { east, west, .. } = regions;
     regions.takes_writes(east).await;
     regions.cut();
-    east.host.faults().set(|switches| switches.free_bytes = 5 << 30);
+    write_log(east, 14 * GIB).await;
     regions
         .until("the link is dropped", 300, || has(east, "TwinFollows", "False", "LogHeldBack"))
         .await;
-    east.host.faults().set(|switches| switches.free_bytes = 15 << 30);
     let (logs, restored) = (
         || bucket.keys().iter().filter(|key| key.contains("-log-")).count(),
         restores(regions, "log"),

@@ -38,7 +38,7 @@ async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost()
         regions.takes_writes(from).await;
         let person =
             KubeSession { client: from.plane.api.client("person"), namespace: "shop".into() };
-        let said = quorate::cli::twin::hand_over(person, &from.name()).await;
+        let said = quorate::cli::twin::hand_over(person, &from.name(), false).await;
         regions.check(
             said == Ok(format!("{} leads in era {era}, and nothing was lost", to.name())),
             &format!("{said:?}"),

@@ -3,6 +3,7 @@
 use super::regions::*;
 use crate::{
     reports::{FAILURES, OF_TWINS, is_read, take_away},
+    size::{GIB, back_up_log, write_log},
     stage::{Setup, Stage, clients::direct, seconds},
 };
 use serde_json::{Value, json};
@@ -176,19 +177,15 @@ async fn a_cut_costs_no_new_copy_until_the_log_fills_its_volume() {
                 && has(west, "Available", "True", "Following")
         );
         if is_full {
-            // Without this, the log would wait for a backup, and dropping the link would free
-            // nothing.
             regions.takes_writes(east).await;
-            let person =
-                east.connection("person-orders-east", &direct(&east.primary())).in_master();
-            person.run("BACKUP LOG orders TO DISK = N'NUL';").await.unwrap();
-            east.host.faults().set(|switches| switches.free_bytes = 5 << 30);
+            write_log(east, 14 * GIB).await;
+            back_up_log(east).await;
             regions
                 .until("the link is dropped", 120, || {
                     has(east, "TwinFollows", "False", "LogHeldBack")
                 })
                 .await;
-            east.host.faults().set(|switches| switches.free_bytes = 15 << 30);
+            back_up_log(east).await;
         }
         regions.takes_writes(east).await;
         east.heal_all();
@@ -207,16 +204,15 @@ async fn a_volume_that_can_grow_does_so_before_the_link_is_dropped() {
     let east = &regions.east;
     regions.cut();
     east.writes_rows(1).await;
-    let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
-    person.run("BACKUP LOG orders TO DISK = N'NUL';").await.unwrap();
-    east.host.faults().set(|switches| switches.free_bytes = 3 << 30);
+    write_log(east, 13 * GIB).await;
+    back_up_log(east).await;
     regions.until("it grows", 130, || !east.events("VolumeExpanding").is_empty()).await;
     east.pass(seconds(90)).await;
     assert!(has(east, "TwinFollows", "False", "TwinSilent"));
     assert_eq!(east.events("LogHeldBack"), [""; 0]);
 
-    // 23 of the 29 GiB, which is the maximum.
-    east.host.faults().set(|switches| switches.free_bytes = -3 << 30);
+    // 26 of the 29 GiB, which is the maximum.
+    write_log(east, 9 * GIB).await;
     let is_dropped = || has(east, "TwinFollows", "False", "LogHeldBack");
     regions.until("the link is dropped", 120, is_dropped).await;
 }

@@ -173,6 +173,7 @@ fn answers_hand_overs(healthy: &Observation) {
         let mut seen = healthy.clone();
         change(&mut seen);
         seen.twin.request = Some(LeaderRequest {
+            immediate: false,
             name: "west".into(),
             uid: "1".into(),
             leader: WEST.into(),

@@ -6,6 +6,7 @@
 //! one of the receiving group the *forwarder*. Only the global primary knows how far the receiving
 //! side is.
 
+use super::LogSpace;
 use crate::model::{
     DatabaseName, GroupName, LoginName, Lsn, Mode, ReplicaName, Role,
     managed::{FoundObjects, LoginFacts},
@@ -195,6 +196,9 @@ pub struct LinkedDatabase {
     pub own: Option<CopyFacts>,
     /// `log_reuse_wait_desc`: `NOTHING`, `LOG_BACKUP`, `AVAILABILITY_REPLICA`, ..
     pub log_wait: String,
+    /// `None`: its log waits neither for a copy nor for a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_space: Option<LogSpace>,
     /// Marks inside the database. `None`: the probe did not ask for them.
     pub inside: Option<Inside>,
 }
@@ -239,7 +243,7 @@ pub enum Inside {
     Unreadable { number: i64, why: String },
 }
 
-/// The operator's extended properties of a database, and how full its log is.
+/// The operator's extended properties of a database, and the size of its new log.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Marks {
     /// `quorate_barrier`: a copy that shows it has everything that was committed before the barrier
@@ -252,8 +256,6 @@ pub struct Marks {
     /// `quorate_superseded`: the users of this database were led to a new version, or are about to
     /// be.
     pub superseded: Option<String>,
-    /// Used part of the log in percent, rounded up.
-    pub log_used_percent: Option<i64>,
     /// Bytes of log since the last log backup.
     pub log_bytes: Option<i64>,
 }

@@ -7,9 +7,10 @@ use crate::{
         Election, Observation, Plan, Reason, Step,
         diagnose::{View, list},
         election::{Cause, OldPrimary},
-        maintain::{commit_quorum, routing},
+        maintain::{commit_quorum, databases, routing},
         managed::spec_login,
         observation::{EXPIRED, Request},
+        pause::{self, OVERRIDE},
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
     model::ReplicaName,
@@ -92,8 +93,9 @@ pub fn report_waiting(observation: &Observation, plan: &Plan, is_running: bool) 
     if plan.steps().any(is_served) || has_begun && is_running && request.message.is_none() {
         return None;
     }
-    if let Some(message) = locked_out(observation, request).filter(|_| is_running && !has_begun) {
-        return report(&request.name, request.message.as_ref(), Reason::LoginMissing, message);
+    let view = View::of(observation).filter(|_| is_running && !has_begun);
+    if let Some((reason, message)) = view.and_then(|view| awaited(&view, request)) {
+        return report(&request.name, request.message.as_ref(), reason, message);
     }
     let progress = if has_begun { "started" } else { "not started" };
     waiting(&request.name, request.message.as_ref(), progress, plan.reason)
@@ -189,10 +191,10 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if let Some(why) = illegal(view, request.target.as_ref()) {
         return answer(false, Reason::NotLegal, why.to_string());
     }
-    let target = target_of(view, request);
-    if target.is_some_and(|target| spec_login::absent_on(view, target).is_some()) {
+    if awaited(view, request).is_some() {
         return Continue(None);
     }
+    let target = target_of(view, request);
     let cause = Cause {
         planned: true,
         request: Some(request.uid.clone()),
@@ -217,15 +219,25 @@ fn target_of<'a>(view: &View<'a>, request: &'a Request) -> Option<&'a ReplicaNam
         .or_else(|| successor(view).filter(|_| candidates(view).any(lacks_login)))
 }
 
-/// Says that a request waits because clients could not log in afterwards.
-fn locked_out(observation: &Observation, request: &Request) -> Option<String> {
-    let view = View::of(observation)?;
-    let target = target_of(&view, request)?;
-    let logins = spec_login::absent_on(&view, target)?;
-    Some(format!(
-        "not started: {target} lacks login {logins}, whose clients would be locked out; see \
-         condition Ready of the group, or choose another replica"
-    ))
+/// Why a request waits: clients could not log in afterwards, or would wait for long.
+fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
+    let target = target_of(view, request);
+    if let Some(target) = target
+        && let Some(logins) = spec_login::absent_on(view, target)
+    {
+        let message = format!(
+            "not started: {target} lacks login {logins}, whose clients would be locked out; see \
+             condition Ready of the group, or choose another replica"
+        );
+        return Some((Reason::LoginMissing, message));
+    }
+    // Nothing is gained by waiting if clients cannot write now.
+    let serves = view.primary_serves() && databases::offline(view).next().is_none();
+    let target = target.or_else(|| successor(view))?;
+    let delay = pause::before_switchover(view, target)
+        .filter(|_| serves && !request.immediate && !request.forced)?;
+    let message = format!("not started, because writes would stop for long: {delay}. {OVERRIDE}");
+    Some((Reason::PauseTooLong, message))
 }
 
 /// A switchover is complete a moment before its old primary can be elected again. A request to move

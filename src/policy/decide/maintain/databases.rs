@@ -7,11 +7,11 @@ use crate::{
         backup::{cutover, restore},
         desired,
         diagnose::{View, follows, list},
-        observation::{Facts, GroupDatabase, GroupFacts},
+        observation::{Facts, GroupDatabase, GroupFacts, RECOVERING},
         timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
-        DatabaseName, Mode, ReplicaName, Slot,
+        DatabaseName, Mode, ReplicaName, Role, Slot,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
     },
 };
@@ -274,8 +274,25 @@ pub fn offline<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a DatabaseName, &
     view.primary_facts().into_iter().flat_map(with_states).filter(|(_, state)| *state != "ONLINE")
 }
 
+/// The databases that the primary recovers. `sys.databases` may leave them out meanwhile.
+pub fn recovering<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
+    let own = view.primary().filter(|own| own.role == Role::Primary);
+    let shows_it = move |name: &DatabaseName| {
+        own.and_then(|own| own.databases.get(name)).is_some_and(|it| it.is_recovering())
+    };
+    let all = offline(view).filter(move |(name, state)| *state == RECOVERING || shows_it(name));
+    all.map(|(name, _)| name)
+}
+
 pub fn not_online(view: &View<'_>) -> Option<String> {
     let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
+    if recovering(view).count() == offline(view).count() {
+        return Some(format!(
+            "on {} {others}, and opens once its log is redone. Let that end; the error log shows \
+             how far it is",
+            view.record.primary()
+        ));
+    }
     Some(format!(
         "on {} {others}. To fix: if this persists, check its error log, or switch over with a \
          Planned Failover",

@@ -218,11 +218,16 @@ fn may_go_back(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &Group
 
 /// Whether a connected secondary has a database that does not synchronize although it is not
 /// suspended. Beside an unhealthy primary that is not its fault, and recovery steps would spoil the
-/// copies that a failover needs.
+/// copies that a failover needs. A copy also shows that while it, or the primary's, is RECOVERING,
+/// which may take an hour and must not be interrupted.
 fn is_stuck(view: &View<'_>, group: &GroupFacts) -> bool {
-    let waits = |state: Option<&str>| state == Some("NOT SYNCHRONIZING");
-    group.databases.values().any(|database| waits(database.local.as_deref()) && !database.suspended)
-        && health::symptom(view.observation, view.record.primary()).is_none()
+    let has_waiting_copy = group.databases.iter().any(|(name, database)| {
+        database.local.as_deref() == Some("NOT SYNCHRONIZING")
+            && !database.suspended
+            && !database.is_recovering()
+            && !databases::recovering(view).any(|of_primary| of_primary == name)
+    });
+    has_waiting_copy && health::symptom(view.observation, view.record.primary()).is_none()
 }
 
 /// Whether a replica without a role may connect to the primary. A restarted former primary has to

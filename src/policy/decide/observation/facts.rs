@@ -13,6 +13,9 @@ use std::{
     time::Duration,
 };
 
+/// The state of a database while it redoes its log, or rolls transactions back.
+pub const RECOVERING: &str = "RECOVERING";
+
 /// Everything that one instance reports in one round trip.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Facts {
@@ -225,6 +228,10 @@ pub struct GroupDatabase {
 }
 
 impl GroupDatabase {
+    pub fn is_recovering(&self) -> bool {
+        self.state.as_deref() == Some(RECOVERING)
+    }
+
     pub fn log_end(&self) -> Option<u128> {
         self.end_of_log.as_ref()?.parse().ok()
     }

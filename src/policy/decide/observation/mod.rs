@@ -21,7 +21,7 @@ pub use backup::{
 pub use claim::{ClaimFacts, Claims, LargeLog, SpaceFacts};
 pub use facts::{
     Behind, DatabaseFacts, DatabaseUser, Facts, GroupDatabase, GroupFacts, Member, Origin,
-    OrphanedUser, Partner, Server, Setup, Stored,
+    OrphanedUser, Partner, RECOVERING, Server, Setup, Stored,
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
 pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};
@@ -171,6 +171,9 @@ pub struct Observation {
     /// What is wrong with the spec. `group` then has the last valid settings for that part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spec_error: Option<String>,
+    /// What the primary's transactions mean for a switchover. They are read only while one is due.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub long_transaction: Option<super::pause::PauseDelay>,
     /// The public certificates of the instances, as stored in the Secret `<name>-certificates`
     /// (DER, lower-case hex).
     pub certificates: BTreeMap<ReplicaName, String>,
@@ -331,6 +334,9 @@ pub struct Request {
     /// it.
     #[serde(default)]
     pub resume: bool,
+    /// Whether a planned request waits neither for redo nor for long transactions.
+    #[serde(default)]
+    pub immediate: bool,
     /// The epoch of the election that the operator opened for the request. `None`: none yet.
     pub epoch: Option<u64>,
     /// The message in the status of the request, which says why it waits.
@@ -391,6 +397,7 @@ impl Observation {
             managed: Default::default(),
             postponed: false,
             spec_error: None,
+            long_transaction: None,
             certificates: BTreeMap::new(),
         }
     }

@@ -88,16 +88,6 @@ pub struct OwnInstance {
     pub zone_ahead: i64,
     /// The last commits of the twin's copies. Only the primary of the leader knows them.
     pub arrived: Commits,
-    /// Databases whose log waits for a replica, with the percentage of its volume that is in use.
-    pub held: BTreeMap<DatabaseName, HeldLog>,
-}
-
-/// Log that cannot be reused until a replica has it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct HeldLog {
-    pub bytes: i64,
-    /// How full its volume is, in percent.
-    pub percent: i64,
 }
 
 /// What a group reports to its twin. Every instance stores it in `master.dbo.quorate_twin`.
@@ -209,6 +199,9 @@ pub struct LeaderRequest {
     pub leader: String,
     pub forced: bool,
     pub expected_era: Option<i64>,
+    /// Whether it waits neither for queues nor for long transactions.
+    #[serde(default)]
+    pub immediate: bool,
     /// Whether this group may discard what only it has (`resumeDatabases`).
     pub discards: bool,
     /// The time since it was created.

@@ -202,8 +202,9 @@ reasons! {
         "Keeps the last accepted value.",
         "Remove `requiredSynchronizedSecondariesToCommit`, or set a value the topology allows.";
     PodsOutdated: Note [UpgradeContinues, YieldsUpdate],
-        "Outdated pods are waiting for a `RollingUpgrade`, a node drain, a full backup on the \
-         primary, or the delay after a failed switchover.",
+        "Outdated pods are waiting for a `RollingUpgrade`, a node drain, a full backup or long \
+         transaction on the primary, the redo of its successor, or the delay after a failed \
+         switchover.",
         "Restarts them afterwards.",
         "Wait for that operation, or end it.";
     Updating: Note [],
@@ -376,8 +377,8 @@ reasons! {
     NotOnline: Warning [],
         "A database on the primary is recovering or cannot be opened.",
         "Waits for recovery. Treats damage like `PrimaryUnhealthy`.",
-        "If it persists, check the primary's error log. If another replica has a good copy, \
-         switch to it with a Planned `Failover`.";
+        "Let a recovery end. Otherwise check the primary's error log, and if another replica has a \
+         good copy, switch to it with a Planned `Failover`.";
     NameTaken: Stalled [],
         "An unrelated object has a name that the group needs, or a later version has its users.",
         "Leaves it untouched.",
@@ -695,6 +696,11 @@ reasons! {
         "The primary is down and no replica can be promoted.",
         "Retries every second.",
         "Bring missing replicas back, or apply the `Failover` that the message suggests.";
+    PauseTooLong: Note [],
+        "A planned switchover would stop writes for long, because the new primary has much log to \
+         redo, or a transaction has been open for more than 30 s.",
+        "Waits while the primary serves, until the request expires.",
+        "Wait, or end the transaction. Or apply a `Failover` with `immediate: true` instead.";
     Expired: Note [],
         "A request is older than its `expiresAfterSeconds`.",
         "Never runs it.",

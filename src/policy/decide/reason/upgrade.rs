@@ -40,10 +40,10 @@ super::reasons! {
         "Waits; production serves as before.",
         "Wait. Large databases take time.";
     LogHeldBack: Warning [],
-        "Production's log is growing because the stage lags.",
+        "Log retained for the stage used 85 % of the room that production's log has.",
         "Drops the distributed AG before the log volume fills; production serves as before.",
-        "Find out why the stage is slow or down. To retry, change the script or a setting such as \
-         `readOnly.maximumSeconds`.";
+        "Find out why the stage is slow or down, or give the log more room. Then change \
+         `spec.retry`.";
     Rehearsing: Note [],
         "The script is being tested on a stage secondary.",
         "Removes that replica's copies from the group, runs the script and queries there, then \

@@ -17,6 +17,7 @@ use crate::{
         managed,
         observation::{FailedPod, Pod, Replica},
         part::{Addition, Finding},
+        pause,
         reason::{Effect, Severity},
         timing::NEW_PRIMARY_GRACE_PERIOD,
         twin,
@@ -390,6 +391,11 @@ fn hand_over(
         };
         let now = "to switch over now, apply a Planned Failover";
         return waits(reason, format!("the switchover waits for {}; {now}", lacking.in_words()));
+    }
+    if let Some(delay) = pause::before_switchover(view, target) {
+        let now = "To switch over now, apply a Planned Failover with spec.immediate";
+        let why = format!("the switchover waits, because writes would stop for long: {delay}");
+        return waits(Reason::PodsOutdated, format!("{why}. {now}"));
     }
     // This comes last: a group that waits for anything else has given its place up.
     if view.observation.update.crowded {

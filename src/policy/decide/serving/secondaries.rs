@@ -8,7 +8,7 @@ use crate::{
         maintain::{connection, databases},
         observation::Replica,
     },
-    model::ReplicaName,
+    model::{DatabaseName, ReplicaName},
 };
 
 /// A replica that is not in the configuration has to join first. Another message reports that.
@@ -42,12 +42,20 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
         ))
     } else if let Some(database) = databases::copied_to(view, name).next() {
         Some((Reason::Seeding, format!("{database} is being seeded to {name}")))
+    } else if let Some(database) = recovering_copy(view, name) {
+        Some((Reason::NotSynchronizing, format!("{name} waits for the recovery of {database}")))
     } else if databases::is_incomplete(view, name) {
         Some((Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
     } else {
         let message = "has a replaced or restored volume, which the record has not accepted yet";
         view.has_gone_back(name).then(|| (Reason::Rejoining, format!("{name} {message}")))
     }
+}
+
+/// A database that recovers on this replica, or on the primary.
+fn recovering_copy<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a DatabaseName> {
+    let own = view.member(name)?.databases.iter().find(|(_, copy)| copy.is_recovering());
+    own.map(|(database, _)| database).or_else(|| databases::recovering(view).next())
 }
 
 /// Explains why a member answers but does not follow the primary. If a forced failover left it

@@ -17,7 +17,7 @@ use super::{
     superseded::take_link,
 };
 use crate::{
-    decide::{Observation, diagnose::View, growth, twin},
+    decide::{Observation, diagnose::View, twin},
     model::{
         DatabaseName, Lsn, Role,
         backup::BackupReport,
@@ -34,11 +34,6 @@ use std::time::Duration;
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 /// A superseded leader is assumed to have ended all client sessions after this time.
 const SESSION_KILL_MARGIN: Duration = Duration::from_secs(10);
-/// The leader drops the distributed AG when log that is retained for the follower has filled the
-/// volume to this percentage.
-pub const MAX_LOG_VOLUME_PERCENT: i64 = 70;
-/// Replaces [`MAX_LOG_VOLUME_PERCENT`] while the log's volume can still be expanded.
-const MAX_GROWABLE_LOG_VOLUME_PERCENT: i64 = 90;
 /// SQL Server 2022 is the first version in which a distributed AG can make every commit wait for
 /// the secondary AG (`spec.twin.commit: Required`).
 pub const MIN_VERSION_FOR_REQUIRED_COMMIT: u32 = 16;
@@ -204,31 +199,15 @@ fn leading(pair: &Pair<'_>) -> Option<TwinRecord> {
     } else if wanted == Some(CommitMode::Required) && pair.is_synchronized() && can_require(pair) {
         return Some(TwinRecord { required: true, ..record.clone() });
     }
-    let (_, link) = pair.link()?;
+    let (link, _) = pair.link()?;
     let twin = pair.twin_is(TwinState::Following);
     if pair.is_being_emptied()
         || twin.is_some_and(|heartbeat| heartbeat.diverged && heartbeat.link == Some(record.link))
     {
         return Some(record.with_new_link());
     }
-    let receives =
-        |name| pair.is_connected() && link.databases.get(name).is_some_and(|copy| !copy.suspended);
-    let limit = if growth::logs_can_grow(pair.observation) {
-        MAX_GROWABLE_LOG_VOLUME_PERCENT
-    } else {
-        MAX_LOG_VOLUME_PERCENT
-    };
-    let is_full = own.held.iter().any(|(name, held)| held.percent >= limit && !receives(name));
-    // A distributed AG that was just created gets time to connect before it is dropped.
-    let unlinked = pair.observation.twin.unlinked_since.map(|since| pair.observation.since(since));
-    let may_drop_link = unlinked.is_none_or(|time| time >= HANDOVER_TIMEOUT)
-        && !record.required
-        && !is_seeding(pair);
-    (is_full && may_drop_link).then(|| TwinRecord { freed_log: true, ..record.with_new_link() })
-}
-
-fn is_seeding(pair: &Pair<'_>) -> bool {
-    pair.own().is_some_and(|own| pair.databases().any(|name| own.facts.sent(name).is_some()))
+    let is_full = !record.required && own.facts.log_filled_by(link).is_some();
+    is_full.then(|| TwinRecord { freed_log: true, ..record.with_new_link() })
 }
 
 pub fn can_require(pair: &Pair<'_>) -> bool {

@@ -41,11 +41,11 @@ reasons! {
         "Open port 5022 in both directions. If the leader is lost, see `status.twin.evidence` and \
          force the follower.";
     LogHeldBack: Warning [],
-        "Log retained for the follower filled 70 % of the leader's volume, or 90 % of one that can \
-         grow.",
+        "Log retained for the follower used 85 % of the room that the leader's log has.",
         "Drops the distributed AG. A returning follower is reseeded, or with `restoreFrom` \
          restores the log backups it missed.",
-        "Bring the follower back.";
+        "Bring the follower back, and back up the log. If the follower was too slow, give the log \
+         more room.";
     Suspended: Warning [],
         "Data movement to the follower is suspended, or a copy is stuck.",
         "Reseeds only if the logs diverged, or after ten minutes without progress.",

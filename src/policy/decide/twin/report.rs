@@ -1,9 +1,7 @@
 //! The status and conditions that users see about a twin.
 
 use super::{
-    Reason, copies,
-    eras::{self, MAX_LOG_VOLUME_PERCENT},
-    lag,
+    Reason, copies, eras, lag,
     pair::{self, Pair},
     steps::versions_differ,
     superseded::why_kept,
@@ -12,6 +10,7 @@ use crate::{
     decide::{
         self, Observation,
         diagnose::{View, utc},
+        distributed::MAX_LOG_SPACE_PERCENT,
         observation::twin::Given,
         twin,
     },
@@ -63,7 +62,7 @@ pub fn report(observation: &Observation) -> Option<TwinReport> {
         reason == Reason::TwinUnread && pair.is_some_and(|pair| pair.is_connected());
     let queues = pair.and_then(|pair| pair.own().zip(pair.link())).into_iter().flat_map(
         |(own, (_, link))| {
-            let held = |name| own.held.get(name).map_or(0, |held| held.bytes);
+            let held = |name| own.facts.held_bytes(name);
             link.databases.iter().map(move |(name, copy)| {
                 (name.clone(), (copy.send_queue.saturating_mul(1_024), held(name)))
             })
@@ -226,9 +225,9 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(
-            "the distributed AG was dropped because log retained for {twin} filled at least \
-             {MAX_LOG_VOLUME_PERCENT} % of the volume; on its return {twin} is reseeded, or with \
-             spec.restoreFrom restores log backups"
+            "the distributed AG was dropped because log retained for {twin} used \
+             {MAX_LOG_SPACE_PERCENT} % of the room for the log; once a log backup has freed that \
+             and {twin} is reachable, it is reseeded, or with spec.restoreFrom restores log backups"
         );
         return (Reason::LogHeldBack, message);
     }

@@ -19,7 +19,7 @@ use crate::{
         Reason,
         diagnose::{View, list},
         observation::{EXPIRED, twin::LeaderRequest},
-        twin,
+        pause, twin,
     },
     model::{
         Role,
@@ -227,6 +227,13 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
         return RequestVerdict::Wait(format!(
             "waiting until {name} on {twin} is less than {HANDOVER_LAG_THRESHOLD} s behind"
         ));
+    }
+    let sessions = primary.facts.sessions.iter().map(|(id, session)| (*id, session));
+    let delay = pause::long_transaction(pair.view.record.primary(), sessions)
+        .or_else(|| pause::queues(twin, &pair.link()?.1.databases));
+    if let Some(delay) = delay.filter(|_| !request.immediate) {
+        let why = format!("waiting, because writes would stop for long: {delay}");
+        return RequestVerdict::Wait(format!("{why}. {}", pause::OVERRIDE));
     }
     if twin::reading(pair.observation).map(|reading| reading.row.version)
         != pair.view.primary_version()

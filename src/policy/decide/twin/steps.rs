@@ -408,7 +408,11 @@ fn create_or_join(pair: &Pair<'_>) -> Option<LinkStep> {
         return None;
     }
     if pair.record.state == TwinState::Leading {
-        return pair.twin_is(TwinState::Following).map(|_| LinkStep::CreateLink { link, members });
+        // A new link would hold the log for which the last one was dropped.
+        let is_full = pair.own()?.facts.nearly_full_logs().next().is_some();
+        let may_link =
+            pair.twin_is(TwinState::Following).is_some() && !(pair.record.freed_log && is_full);
+        return may_link.then_some(LinkStep::CreateLink { link, members });
     }
     let leader = pair
         .twin_is(TwinState::Leading)

@@ -15,28 +15,14 @@ use super::{
 use crate::{
     decide::{
         diagnose::list,
-        distributed::{ClientSession, CopyFacts, Seeding, side},
+        distributed::{CopyFacts, MAX_LOG_SPACE_PERCENT, Seeding, side},
+        pause,
     },
     model::{
         DatabaseName, FenceState, GroupName, ReplicaName, Slot, stage_fence::StageState,
         upgrade::Approval,
     },
 };
-use std::time::Duration;
-
-/// If the stage keeps production from reusing its log, and this many percent of the log are in use,
-/// the link is dropped (docs/design/upgrades.md, step 3).
-const MAX_USED_LOG_PERCENT: i64 = 70;
-/// KiB of log that the stage may lack when production becomes read-only. Sending them is part of
-/// the read-only time and takes one second on most networks.
-const MAX_SEND_QUEUE_KIB: i64 = 16 * 1_024;
-/// KiB of log that the stage may not have redone yet at that moment. The promotion waits until they
-/// are redone.
-const MAX_REDO_QUEUE_KIB: i64 = 64 * 1_024;
-/// Production does not become read-only while a transaction has been open for longer than this.
-/// Ending it then, and undoing it on the promoted stage, would take as long as the transaction has
-/// run.
-const OPEN_TRANSACTION_MAX_AGE: Duration = Duration::from_secs(30);
 
 /// Exchanges certificates and creates the link.
 pub fn link(view: &UpgradeView<'_>) -> Plan {
@@ -164,14 +150,10 @@ fn is_held_by_rehearsal(view: &UpgradeView<'_>) -> bool {
 /// Gives the attempt up before the log that is held for the stage fills production's volume.
 pub fn held_back(view: &UpgradeView<'_>) -> Option<Plan> {
     let (primary, facts) = view.production.primary()?;
-    let (database, used) = view.databases().iter().find_map(|name| {
-        let used = facts.marks(name)?.log_used_percent?;
-        let held = facts.databases.get(name)?.log_wait == "AVAILABILITY_REPLICA";
-        (held && used >= MAX_USED_LOG_PERCENT).then_some((name, used))
-    })?;
+    let database = facts.log_filled_by(&view.link())?;
     let message = format!(
-        "the log of {database} on {primary}, held for the stage, is {used} % full (limit \
-         {MAX_USED_LOG_PERCENT} %): dropping the distributed AG"
+        "the log of {database} on {primary}, held for the stage, has used \
+         {MAX_LOG_SPACE_PERCENT} % of its room: dropping the distributed AG"
     );
     Some(give_up(view, Reason::LogHeldBack, message))
 }
@@ -403,29 +385,11 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         return Some(what);
     }
     let (primary, own) = view.production.primary()?;
-    let is_long = |session: &ClientSession| {
-        session.oldest_transaction.is_some_and(|age| age > OPEN_TRANSACTION_MAX_AGE)
-    };
-    if let Some((id, session)) =
-        sessions::foreign(view, view.production).into_iter().find(|(_, it)| is_long(it))
-    {
-        return Some(format!(
-            "session {id} of login {} on {primary} has had a transaction open for more than {} s; \
-             wait for it, or end it",
-            session.login,
-            OPEN_TRANSACTION_MAX_AGE.as_secs()
-        ));
-    }
-    let link = own.links.get(&view.link())?;
-    view.databases().iter().find_map(|database| {
-        let remote = link.databases.get(database)?;
-        let send = remote.send_queue;
-        let redo = remote.redo_queue;
-        (send > MAX_SEND_QUEUE_KIB || redo > MAX_REDO_QUEUE_KIB).then(|| {
-            format!(
-                "{database} on the stage has a send queue of {send} KiB (limit \
-                 {MAX_SEND_QUEUE_KIB}) and a redo queue of {redo} KiB (limit {MAX_REDO_QUEUE_KIB})"
-            )
-        })
-    })
+    let sessions = sessions::foreign(view, view.production);
+    let link = &own.links.get(&view.link())?.databases;
+    let delay = pause::long_transaction(primary, sessions)
+        .or_else(|| pause::queues("the stage", link))
+        .or_else(|| pause::queues_of_secondaries(own))
+        .or_else(|| pause::queues_of_secondaries(view.stage.primary_facts()?));
+    delay.map(|delay| delay.to_string())
 }

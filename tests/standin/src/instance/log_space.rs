@@ -3,7 +3,7 @@
 //!
 //! The log is kept from the older of its last backup and of what any copy has redone (Microsoft's
 //! KB 2922898). A copy that is being seeded has redone nothing (SQL Server docs, "Automatic seeding
-//! for secondary replicas"). The file grows and never shrinks (SQL Server docs, "Manage the size of
+//! for secondary replicas"). The next log backup frees the rest. The file grows and never shrinks (SQL Server docs, "Manage the size of
 //! the transaction log file").
 
 use super::{SYSTEM, Shared};
@@ -58,22 +58,19 @@ impl Shared {
         if let Some(position) = backed_up {
             keep(position, 2);
         }
-        let mut is_secondary = false;
         for group in self.all_groups() {
             let state = group.state();
-            let role = state.copy.config.databases.contains_key(name).then_some(state.role);
+            let leads =
+                state.role == Role::Primary && state.copy.config.databases.contains_key(name);
             drop(state);
-            match role {
-                Some(Role::Primary) => keep(group.not_needed(name), 9),
-                Some(_) => is_secondary = true,
-                None => {}
+            if leads {
+                keep(group.not_needed(name), 9);
             }
         }
         let (after, wait) = kept;
-        // A secondary truncates its log only where its primary has.
+        // Within a log chain, only a log backup frees what is no longer needed.
         let truncated = database.truncated();
-        let follows = is_secondary && backed_up.is_some();
-        let kept_after = if follows { truncated } else { after.max(truncated) };
+        let kept_after = if backed_up.is_some() { truncated } else { after.max(truncated) };
 
         let switches = self.faults.get();
         let bytes_after = |position| database.log_bytes_after(position) * switches.log_weight;
