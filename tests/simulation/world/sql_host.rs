@@ -250,7 +250,14 @@ impl SqlHost {
                 self.0.api.find("persistentvolumeclaims", &container.namespace, claim)
             };
             let claim = container.claims.get(name).and_then(find).unwrap_or_default();
-            let size = claim["status"]["capacity"]["storage"].as_str().and_then(quantity::parse);
+            let mut volumes = container.object["spec"]["volumes"].as_array().into_iter().flatten();
+            let ephemeral = volumes.find(|it| it["name"] == name).and_then(|it| {
+                it["ephemeral"]["volumeClaimTemplate"]["spec"]["resources"]["requests"]["storage"].as_str()
+            });
+            let size = claim["status"]["capacity"]["storage"]
+                .as_str()
+                .or(ephemeral)
+                .and_then(quantity::parse);
             server.instance.shared().expand(volume, size.unwrap_or_default() as i64);
         }
     }
@@ -332,7 +339,7 @@ impl SqlHost {
             }
         };
         tds::listen(Arc::new(watched), listener, Some(tls), Encryption::Required, stop).await;
-        server.stop();
+        server.shut_down_cleanly().await;
         Ok(())
     }
 }

@@ -279,8 +279,12 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
         ("STANDIN_LINK_RATE", &mut switches.link_rate),
         ("STANDIN_DISTRIBUTED_LINK_RATE", &mut switches.distributed_link_rate),
         ("STANDIN_REDO_RATE", &mut switches.redo_rate),
+        ("STANDIN_UNDO_RATE", &mut switches.undo_rate),
     ] {
         *switch = number(&variable, name, "bytes a second")?.or(*switch);
+    }
+    if let Some(seconds) = number(&variable, "STANDIN_SHUTDOWN_TAKES", "seconds")? {
+        switches.shutdown_takes = Duration::from_secs(seconds);
     }
     if let Some(seconds) = number(&variable, "STANDIN_AGENT_OBEYS_AFTER", "seconds")? {
         switches.agent_obeys_after = Duration::from_secs(seconds);

@@ -203,6 +203,19 @@ pub struct Switches {
     /// a new primary redoes before it opens its databases (same page). 0: a reader blocks redo
     /// (SQL Server docs, "Troubleshoot: Availability group exceeded RTO").
     pub redo_rate: Option<u64>,
+    /// Bytes of log a second that a rollback undoes, or a copy that is REVERTING (SQL Server docs,
+    /// "Troubleshoot an Availability Group database in reverting state").
+    pub undo_rate: Option<u64>,
+    /// `percent_complete` of a data backup also covers the log that it copies last. Otherwise it
+    /// stands still meanwhile. Seen in traces: Aaron Bertrand, "Babysitting a Slow Backup or
+    /// Restore".
+    pub backup_percent_covers_log: bool,
+    /// Time for which the process stays after SIGTERM, for the checkpoint of each database (SQL
+    /// Server docs, "SHUTDOWN").
+    pub shutdown_takes: Duration,
+    /// Time that each query of a dynamic management view adds to the compilation of its batch,
+    /// before which no statement runs (SQL Server docs, "SQL Server utilities statements - GO").
+    pub view_compilation_takes: Duration,
     /// While a new primary recovers for more than a second, the copies on its secondaries show NOT
     /// SYNCHRONIZING. Seen (W) of a copy that recovers itself: Microsoft's support blog, "Large
     /// Transaction Interrupted by Failover". Otherwise they show what they would do afterwards.
@@ -287,6 +300,9 @@ pub struct Switches {
     pub free_bytes: i64,
     /// The same for the volume of `MSSQL_LOG_DIR`.
     pub free_log_bytes: i64,
+    /// MAXSIZE of each log file, at which writes fail, too (SQL Server docs, "Troubleshoot a full
+    /// transaction log").
+    pub max_log_bytes: u64,
     /// Each byte of log counts so many times in sizes, so that a few rows can fill a volume.
     pub log_weight: u64,
     /// Each user database has memory-optimized data of this size. `sys.master_files` shows 0 for
@@ -513,6 +529,10 @@ const DEFAULTS: Switches = Switches {
     link_rate: None,
     distributed_link_rate: None,
     redo_rate: None,
+    undo_rate: None,
+    backup_percent_covers_log: false,
+    shutdown_takes: Duration::ZERO,
+    view_compilation_takes: Duration::ZERO,
     recovery_shows_on_secondaries: true,
     clock_ahead: 0,
     zone_ahead: 0,
@@ -537,6 +557,7 @@ const DEFAULTS: Switches = Switches {
     older_builds_start: true,
     free_bytes: 16 << 30,
     free_log_bytes: 16 << 30,
+    max_log_bytes: 2 << 40,
     log_weight: 1,
     container_bytes: 0,
     grown_log_bytes: 0,

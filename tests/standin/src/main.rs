@@ -160,6 +160,6 @@ async fn run(settings: Settings) -> io::Result<()> {
         ));
     }
     tds::listen(Arc::new(server.clone()), listener, Some(tls), encryption, stop).await;
-    server.stop();
+    server.shut_down_cleanly().await;
     Ok(())
 }

@@ -73,6 +73,8 @@ pub struct Activity {
     pub dormant: bool,
     /// `percent_complete` of the running request.
     pub percent: f64,
+    /// `writes` of the running request.
+    pub writes: i64,
     /// The lock of a running backup, as `wait_resource` names it, and whether the session has it or
     /// waits for it.
     pub backup_lock: Option<(String, bool)>,
@@ -217,6 +219,15 @@ impl Server {
         self.instance.stop();
         for session in self.sessions() {
             session.kill.notify_waiters();
+        }
+    }
+
+    /// Stops the server, and returns when its process would end.
+    pub async fn shut_down_cleanly(&self) {
+        self.stop();
+        let takes = self.instance.faults().get().shutdown_takes;
+        if !takes.is_zero() {
+            tokio::time::sleep(takes).await;
         }
     }
 

@@ -311,6 +311,9 @@ impl Worker {
         if exit.is_err() {
             self.cluster.0.host.stop(&self.container);
             if timeout(left, &mut *process).await.is_err() {
+                let who = format!("kubelet {}", self.container.node);
+                let what = format!("kills {} at the end of its grace period", self.container.pod);
+                self.cluster.0.history.note(who, what);
                 self.cluster.0.host.kill(&self.container);
             }
         }

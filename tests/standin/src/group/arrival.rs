@@ -5,7 +5,7 @@ use super::{
     seeding::Seeding,
     transport::Frame,
 };
-use crate::{backup::chain::Key, store::whole::Stretch};
+use crate::{backup::chain::Key, instance::volume::Volume, store::whole::Stretch};
 use std::io;
 
 pub(super) struct Arriving {
@@ -26,11 +26,12 @@ impl Following<'_> {
         database: String,
         is_contained: bool,
         key: Option<Key>,
-        lsn: u64,
-        fork: u64,
+        (lsn, fork): (u64, u64),
+        (counted, took): (u64, std::time::Duration),
         size: u64,
     ) -> io::Result<Vec<Frame>> {
-        let mut row = Seeding::new(&database, self.partner, false, size, self.shared.now());
+        let mut row =
+            Seeding::new(&database, self.partner, false, counted + size, self.shared.now() - took);
         let taken = self.shared.database(&database).is_some();
         // A forwarder needs no GRANT CREATE ANY DATABASE: seen (N, 2025),
         // DocteurAtomic/sqlserver-hadr, module 14.
@@ -51,6 +52,8 @@ impl Following<'_> {
         let is_locked = key.as_ref().is_some_and(|key| {
             !self.decrypts(key, reverts || self.shared.faults.get().seeds_encrypted)
         });
+        // The files need room (SQL Server docs, "Automatic seeding for secondary replicas").
+        let lacks_room = !taken && counted > self.shared.free_bytes(Volume::Data).unsigned_abs();
         let (row, refused) = self.take(|state| {
             let (granted, own) =
                 of_member.unwrap_or((state.copy.may_create_databases || reverts, false));
@@ -60,13 +63,13 @@ impl Following<'_> {
             let refused = match (granted, taken && (!ours || is_stuck)) {
                 (false, _) => Some(203),
                 (true, true) => Some(223),
-                (true, false) if is_locked => Some(215),
+                (true, false) if is_locked || lacks_room => Some(215),
                 (true, false) => {
                     (is_contained && !self.shared.identity.takes_contained()).then_some(215)
                 }
             };
             if let Some(failure) = refused {
-                (row.state, row.failure, row.ended) = ("FAILED", failure, Some(row.started));
+                (row.state, row.failure, row.ended) = ("FAILED", failure, Some(row.started + took));
             } else {
                 // Until the new files are complete, the old ones do not count as a copy.
                 let begin = |copy: &mut super::Copy| {
@@ -109,7 +112,7 @@ impl Following<'_> {
         let moved = image.bytes.len() as u64;
         self.take(|state| {
             if let Some(row) = state.seeding.get_mut(image.row) {
-                row.moved = moved;
+                row.moved = row.size - image.size + moved;
             }
             Ok(())
         })?;

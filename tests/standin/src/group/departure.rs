@@ -109,7 +109,7 @@ impl Serving<'_> {
     }
 
     async fn send_image(&mut self, seeding: Departing) -> io::Result<()> {
-        let Departing { database, row, counted, image, .. } = seeding;
+        let Departing { database, row, counted, image, takes: took, .. } = seeding;
         let (name, limit) = (database.name(), self.limit());
         let (lsn, fork, bytes) = match image {
             Some(image) => image,
@@ -122,7 +122,16 @@ impl Serving<'_> {
         let is_contained = chain.settings.is_contained;
         send_within(
             &mut self.writer,
-            &Frame::Image { database: name.into(), is_contained, key: chain.key, lsn, fork, size },
+            &Frame::Image {
+                database: name.into(),
+                is_contained,
+                key: chain.key,
+                lsn,
+                fork,
+                counted,
+                took,
+                size,
+            },
             limit,
         )
         .await?;

@@ -309,7 +309,12 @@ fn modify(
             }
             None => {}
         }
+        let seeding_mode = found.1.seeding_mode;
         membership::apply(&options, found.1);
+        // As in an ordinary group, only a change of the mode starts a refused seeding again.
+        if found.1.seeding_mode != seeding_mode {
+            link.state().refused.remove(found.0);
+        }
     }
     {
         let mut state = link.state();

@@ -15,7 +15,12 @@ use crate::{
     store::database::Database,
     version,
 };
-use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep},
@@ -39,6 +44,8 @@ pub(super) struct Following<'a> {
     /// Copies that could not go back to the common part of the logs. Records that were on their way
     /// do not fit them.
     pub(super) awaits_image: Vec<String>,
+    /// Copies that owe their position once they have reverted.
+    reverting: BTreeSet<String>,
     /// The copies will be suspended in a moment.
     suspending: bool,
     /// Databases whose position was reported in this session.
@@ -63,6 +70,7 @@ impl<'a> Following<'a> {
             line: None,
             arriving: None,
             adopted: vec![],
+            reverting: BTreeSet::new(),
             suspending: false,
             told: vec![],
             awaits_image: vec![],
@@ -169,12 +177,23 @@ impl<'a> Following<'a> {
         local.redo_at_rate(acknowledged, rate).map_err(io::Error::other)
     }
 
+    fn reverts(&self, local: &Database) -> bool {
+        local.undo_left(self.shared.faults.get().undo_rate) > 0
+    }
+
+    /// A copy that is REVERTING reports no position, and so does not synchronize.
+    fn position_unless_reverting(&self, local: &Arc<Database>) -> Vec<Frame> {
+        if self.reverts(local) { vec![] } else { vec![position(local)] }
+    }
+
     /// Works the redo queues off, and returns the reports of the new positions.
     fn continue_redo(&mut self) -> io::Result<Vec<Frame>> {
         let names = self.group.state().copy.local.clone();
         let mut reports = Vec::new();
         for local in names.iter().filter_map(|name| self.shared.database(name)) {
-            if local.is_redoing() {
+            if self.reverts(&local) {
+                self.reverting.insert(local.name().into());
+            } else if self.reverting.remove(local.name()) || local.is_redoing() {
                 self.take(|_| self.redo(&local, None))?;
                 reports.push(position(&local));
             }
@@ -212,7 +231,7 @@ impl<'a> Following<'a> {
                 })?;
                 if cut.is_ok() {
                     self.awaits_image.retain(|name| *name != database);
-                    return Ok(vec![position(&local)]);
+                    return Ok(self.position_unless_reverting(&local));
                 }
                 self.awaits_image.push(database.clone());
                 Ok(vec![Frame::Position { database, forks: vec![] }])
@@ -228,7 +247,7 @@ impl<'a> Following<'a> {
                     }
                     local.receive(&records)?;
                     self.redo(&local, Some(acknowledged))?;
-                    Ok(vec![position(&local)])
+                    Ok(self.position_unless_reverting(&local))
                 })
             }
             Frame::Backups { database, chain, truncated } => {
@@ -246,8 +265,8 @@ impl<'a> Following<'a> {
                     Ok(vec![])
                 })
             }
-            Frame::Image { database, is_contained, key, lsn, fork, size } => {
-                self.image(database, is_contained, key, lsn, fork, size)
+            Frame::Image { database, is_contained, key, lsn, fork, counted, took, size } => {
+                self.image(database, is_contained, key, (lsn, fork), (counted, took), size)
             }
             Frame::Earlier(stretch) => {
                 if let Some(image) = &mut self.arriving {

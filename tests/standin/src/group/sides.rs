@@ -39,7 +39,7 @@ impl Group {
             && state.since.elapsed() < self.recovery_takes(state)
     }
 
-    pub(super) fn recovery_takes(&self, state: &State) -> Duration {
+    pub fn recovery_takes(&self, state: &State) -> Duration {
         let least = self.instance().map(|shared| shared.faults.get().recovers_in);
         least.unwrap_or_default() + state.redo_takes
     }

@@ -115,6 +115,12 @@ pub enum Frame {
         lsn: u64,
         /// Fork at that position.
         fork: u64,
+        /// The bytes that are only counted, for which the copy needs room.
+        #[serde(default)]
+        counted: u64,
+        /// How long they were under way.
+        #[serde(default)]
+        took: std::time::Duration,
         /// Size of the image in bytes.
         size: u64,
     },

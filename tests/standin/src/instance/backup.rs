@@ -13,7 +13,7 @@ use crate::{
     },
     errors::{Message, SqlResult},
     group::{self, Group, roles::Role},
-    store::database::Database,
+    store::{database::Database, size::LogHold},
 };
 use std::sync::Arc;
 use uuid::Uuid;
@@ -65,6 +65,8 @@ pub struct Backup {
     group: Option<(Arc<Group>, u64)>,
     order: Order,
     started: i64,
+    /// For a data backup, the end of the log at the beginning. It keeps what follows, and copies it.
+    log: Option<(u64, LogHold)>,
 }
 
 /// A tail-log backup has the database to itself (SQL Server docs, "Tail-log backups").
@@ -101,7 +103,8 @@ impl Instance {
             self.not_in_group(name)?;
             database.refuse(Some(being_restored(name)));
         }
-        let backup = Backup { claim, database, group, order, started: self.0.clock.now() };
+        let log = (order.kind != Kind::Log).then(|| (database.end(), database.hold_log(3)));
+        let backup = Backup { claim, database, group, order, started: self.0.clock.now(), log };
         if backup.order.is_tail && backup.database.is_written() {
             Err(in_use())
         } else {
@@ -191,6 +194,12 @@ impl Backup {
             Some(log) if self.order.kind == Kind::Log => log,
             changed => changed.map_or(size, |bytes| bytes.min(size)),
         }
+    }
+
+    /// The bytes of log that a data backup has to copy after its data (SQL Server docs, "Full
+    /// database backups").
+    pub fn log_bytes(&self) -> u64 {
+        self.log.as_ref().map_or(0, |(position, _)| self.database.log_bytes_after(*position))
     }
 
     /// Returns the header and the content of the backup, as the database is now.
@@ -311,8 +320,9 @@ impl Backup {
             }
         })?;
         if order.kind == Kind::Log && !order.copy_only {
+            let held = self.database.oldest_log_hold().map_or(u64::MAX, |(position, _)| position);
             self.database
-                .truncate_log(self.not_needed().min(header.last.position))
+                .truncate_log(self.not_needed().min(header.last.position).min(held))
                 .map_err(disk_error)?;
         }
         group::backups::tell(shared, name);

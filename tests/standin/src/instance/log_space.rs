@@ -1,10 +1,11 @@
 //! How much log a database keeps, and how large that makes its file. The views, the free space of
 //! the volume and error 9002 all follow from this.
 //!
-//! The log is kept from the older of its last backup and of what any copy has redone (Microsoft's
-//! KB 2922898). A copy that is being seeded has redone nothing (SQL Server docs, "Automatic seeding
-//! for secondary replicas"). The next log backup frees the rest. The file grows and never shrinks (SQL Server docs, "Manage the size of
-//! the transaction log file").
+//! The log is kept from the oldest of its last backup, a running data backup, an open transaction
+//! (SQL Server docs, "Factors that can delay log truncation"), and what any copy has redone
+//! (Microsoft's KB 2922898). A copy that is being seeded has redone nothing (SQL Server docs,
+//! "Automatic seeding for secondary replicas"). The next log backup frees the rest. The file grows
+//! and never shrinks (SQL Server docs, "Manage the size of the transaction log file").
 
 use super::{SYSTEM, Shared};
 use crate::{group::roles::Role, store::whole::FIRST_SIZE};
@@ -31,6 +32,7 @@ impl LogSpace {
     pub fn wait(self) -> (i64, &'static str) {
         let desc = match self.wait {
             2 => "LOG_BACKUP",
+            3 => "ACTIVE_BACKUP_OR_RESTORE",
             4 => "ACTIVE_TRANSACTION",
             9 => "AVAILABILITY_REPLICA",
             _ => "NOTHING",
@@ -57,6 +59,9 @@ impl Shared {
         };
         if let Some(position) = backed_up {
             keep(position, 2);
+        }
+        if let Some((position, wait)) = database.oldest_log_hold() {
+            keep(position, wait);
         }
         for group in self.all_groups() {
             let state = group.state();

@@ -256,9 +256,14 @@ impl Instance {
     /// Waits before a statement that reads dynamic management views, as such a statement takes time
     /// on a busy instance.
     pub async fn look(&self, sql: &str) {
-        let takes = self.0.faults.get().looks_take;
-        if !takes.1.is_zero() && sql.to_lowercase().contains("sys.dm_") {
-            tokio::time::sleep(self.0.between(takes)).await;
+        let switches = self.0.faults.get();
+        if switches.looks_take.1.is_zero() && switches.view_compilation_takes.is_zero() {
+            return;
+        }
+        let views = sql.to_lowercase().matches("sys.dm_").count() as u32;
+        if views > 0 {
+            let compiling = switches.view_compilation_takes * views;
+            tokio::time::sleep(self.0.between(switches.looks_take) + compiling).await;
         }
     }
 

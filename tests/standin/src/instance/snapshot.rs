@@ -46,6 +46,8 @@ pub struct GroupMoment {
     pub operational_state: u8,
     /// This replica has just become primary, and its databases are not online yet.
     pub recovers: bool,
+    /// How far that is.
+    pub recovered_percent: f64,
     /// Name of the local replica.
     pub me: String,
     /// Whether a secondary is connected to its primary. Always true on a primary.
@@ -91,7 +93,8 @@ pub struct GroupDatabaseMoment {
 
 #[derive(Clone, Debug)]
 pub struct CopyMoment {
-    /// `synchronization_state`. 0: NOT SYNCHRONIZING, 1: SYNCHRONIZING, 2: SYNCHRONIZED.
+    /// `synchronization_state`. 0: NOT SYNCHRONIZING, 1: SYNCHRONIZING, 2: SYNCHRONIZED, 3:
+    /// REVERTING.
     pub state: u8,
     /// `suspend_reason`. `None`: the copy is not suspended.
     pub suspended: Option<u8>,
@@ -188,6 +191,8 @@ fn group_moment(shared: &Arc<Shared>, group: &Arc<Group>) -> GroupMoment {
             _ => 2,
         },
         recovers: group.recovers(&state),
+        recovered_percent: state.since.elapsed().div_duration_f64(group.recovery_takes(&state))
+            * 100.0,
         me: group.me.clone(),
         connected: primary || state.role == Role::Secondary && state.following.is_some(),
         primary: if primary {
@@ -243,8 +248,11 @@ fn local_copy(
         .replicas
         .get(&group.me)
         .is_some_and(|replica| replica.availability_mode == 1);
+    let reverts = database.undo_left(shared.faults.get().undo_rate) > 0
+        && group.role_of_databases(state) == Role::Secondary;
     let state = match state.role {
         _ if suspended.is_some() || shared.damage_of(name).is_some() => 0,
+        _ if reverts => 3,
         Role::Secondary
             if state.primary_sickness.damaged.contains(name)
                 && shared.faults.get().damage_shows_on_secondaries =>

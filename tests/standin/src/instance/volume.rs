@@ -79,7 +79,8 @@ impl Shared {
                 || self.free_bytes(volume) > 0
                 || volume == self.log_volume() && self.room(volume) > 0 && log.has_room_inside()
         };
-        if [Volume::Data, Volume::Log].into_iter().all(has_room) {
+        let may_grow = log.used < self.faults.get().max_log_bytes;
+        if may_grow && [Volume::Data, Volume::Log].into_iter().all(has_room) {
             return Ok(());
         }
         let (_, wait) = log.wait();

@@ -71,6 +71,10 @@ pub struct Database {
     pub(super) redo: Mutex<(u64, Pace)>,
     /// The most that the log has needed since the database was opened.
     pub(super) log_file_bytes: AtomicU64,
+    /// Who else keeps the log: after which position, and its `log_reuse_wait`.
+    pub(super) log_holds: Mutex<Vec<(u64, u8)>>,
+    /// When the last undo began, and its bytes.
+    pub(super) undo: Mutex<Option<(tokio::time::Instant, u64)>>,
     /// The error for any use of a damaged database.
     refusal: Mutex<Option<Message>>,
 }
@@ -116,6 +120,8 @@ impl Database {
             clock,
             redo: Mutex::default(),
             log_file_bytes: AtomicU64::new(0),
+            log_holds: Mutex::default(),
+            undo: Mutex::default(),
             refusal: Mutex::default(),
         }))
     }
@@ -389,11 +395,13 @@ impl Database {
     pub fn truncate_log(&self, not_needed: u64) -> io::Result<()> {
         let large = self.is_large();
         let mut files = lock(&self.files);
-        let upto = not_needed.min(files.applied).min(self.kept.load(Ordering::SeqCst));
+        let upto = not_needed.min(files.applied);
+        files.log.truncated = files.log.truncated.max(upto);
+        // The stand-in makes differential backups of records, so it keeps more than it shows.
+        let upto = upto.min(self.kept.load(Ordering::SeqCst));
         if upto <= files.log.base {
             return Ok(());
         }
-        files.log.truncated = files.log.truncated.max(upto);
         // A large image is not written again for every log backup.
         if files.image.0 < upto && !large {
             self.write_image(&mut files)?;
@@ -443,6 +451,7 @@ impl Database {
     /// image already contains later records.
     pub fn cut(&self, lsn: u64) -> io::Result<()> {
         *lock(&self.redo) = Default::default();
+        self.begin_undo(self.log_bytes_between(lsn, self.applied()));
         let mut files = lock(&self.files);
         if lsn < files.image.0 {
             return Err(io::Error::other("the image holds more than that"));

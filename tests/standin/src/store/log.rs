@@ -167,6 +167,11 @@ impl Log {
         self.truncated = self.truncated.min(lsn);
     }
 
+    /// The bytes of all records, also of those that were removed for an image.
+    pub fn written(&self) -> u64 {
+        self.next_offset
+    }
+
     /// Removes the records up to `lsn`. They are in an image.
     pub fn forget(&mut self, lsn: u64) {
         if let Some(fork) = self.fork_at(lsn) {

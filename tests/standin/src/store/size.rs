@@ -6,7 +6,8 @@ use super::{
 };
 use crate::errors::SqlResult;
 use rusqlite::types::Value;
-use std::sync::atomic::Ordering;
+use std::sync::{Arc, atomic::Ordering};
+use tokio::time::Instant;
 
 /// The parameter of a statement that gives the bytes of log for which it stands.
 pub(super) const LOG_BYTES: &str = "@counted_log_bytes";
@@ -25,7 +26,48 @@ pub fn counted_data(bytes: i64) -> Change {
     (format!("PRAGMA user_version = {}", bytes >> 20), vec![])
 }
 
+/// Keeps a database's log from being truncated, until it is dropped.
+pub struct LogHold(Arc<Database>, (u64, u8));
+
+impl Drop for LogHold {
+    fn drop(&mut self) {
+        let mut holds = lock(&self.0.log_holds);
+        if let Some(place) = holds.iter().position(|hold| *hold == self.1) {
+            holds.remove(place);
+        }
+    }
+}
+
 impl Database {
+    /// Keeps the log that is written from now on. `wait` is the `log_reuse_wait` for that.
+    pub fn hold_log(self: &Arc<Self>, wait: u8) -> LogHold {
+        let hold = (self.end(), wait);
+        lock(&self.log_holds).push(hold);
+        LogHold(self.clone(), hold)
+    }
+
+    /// The position and the `log_reuse_wait` of the oldest [`LogHold`].
+    pub fn oldest_log_hold(&self) -> Option<(u64, u8)> {
+        lock(&self.log_holds).iter().min().copied()
+    }
+
+    pub fn begin_undo(&self, bytes: u64) {
+        if bytes > 0 {
+            *lock(&self.undo) = Some((Instant::now(), bytes));
+        }
+    }
+
+    /// The bytes of log that are yet to be undone. Without a rate, there are none.
+    pub fn undo_left(&self, rate: Option<u64>) -> u64 {
+        let Some(((since, bytes), rate)) = lock(&self.undo).zip(rate) else { return 0 };
+        bytes.saturating_sub((rate as f64 * since.elapsed().as_secs_f64()) as u64)
+    }
+
+    /// The bytes of log that were written since the database was opened or seeded.
+    pub fn log_bytes_written(&self) -> u64 {
+        lock(&self.files).log.written()
+    }
+
     /// The bytes of [`counted_data`].
     pub fn counted_bytes(&self) -> u64 {
         let mebibytes = self.inspect(|connection| {

@@ -167,6 +167,9 @@ impl Session {
     /// Sets `@@TRANCOUNT`. The first BEGIN gives the transaction its number.
     pub(super) fn set_depth(&mut self, depth: u32) {
         self.depth = depth;
+        if let Some(load) = self.open_load.take_if(|_| depth == 0) {
+            load.commit();
+        }
         let mut activity = self.entry.activity();
         activity.depth = depth;
         activity.transaction = match (depth, activity.transaction) {
@@ -179,6 +182,7 @@ impl Session {
     /// Rolls the open transaction back.
     pub(super) fn roll_back(&mut self) {
         self.transaction = None;
+        self.open_load = None;
         self.set_depth(0);
         self.doomed = false;
         let spid = self.entry.spid;

@@ -95,7 +95,7 @@ pub(super) const VIEWS: &[View] = &[
                   sysname, physical_name nvarchar(260), state tinyint, state_desc nvarchar(60), \
                   size int, differential_base_lsn numeric(25,0), differential_base_guid \
                   uniqueidentifier, differential_base_time datetime, redo_start_lsn \
-                  numeric(25,0), redo_start_fork_guid uniqueidentifier",
+                  numeric(25,0), redo_start_fork_guid uniqueidentifier, max_size int, growth int",
         permission: None,
         rows: files,
     },
@@ -229,6 +229,9 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
                 _ if data => FIRST_SIZE,
                 _ => state.server.instance.shared().log_space(name).total,
             };
+            // In pages. By default, data may fill its volume, and a log may have 2 TiB.
+            let most = state.server.instance.faults().get().max_log_bytes;
+            let max_size = if data { -1 } else { (most / 8_192) as i64 };
             rows.push(vec![
                 int(entry.id),
                 int(id),
@@ -244,6 +247,8 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
                 maybe(base, |base| Value::DateTime(base.at)),
                 maybe(redo, |redo| lsn(redo.lsn)),
                 maybe(redo, |_| Value::Guid(entry.chain.fork())),
+                int(max_size),
+                int(8_192),
             ]);
         }
         if entry.id > 4 && state.server.instance.faults().get().container_bytes > 0 {
@@ -256,6 +261,7 @@ pub(super) fn files(state: &State, _: &str) -> Rows {
                 int(0),
             ]);
             row.extend(vec![Value::Null; 5]);
+            row.extend([int(-1), int(0)]);
             rows.push(row);
         }
     }

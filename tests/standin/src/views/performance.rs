@@ -1,5 +1,5 @@
-//! The views that exporters read (SQL Server docs, the pages of their names). Only connections and
-//! the sizes of files are measured. Every other figure is 0.
+//! The views that exporters read (SQL Server docs, the pages of their names). Only connections,
+//! log and the sizes of files are measured. Every other figure is 0.
 
 use super::{Rows, View, databases, groups::STATE, int, text};
 use crate::{tsql::state::State, value::Value};
@@ -38,13 +38,25 @@ const COUNTERS: [[&str; 3]; 12] = [
 ];
 
 fn counters(state: &State, _: &str) -> Rows {
-    let row = |[object, counter, instance]: [&str; 3]| {
+    let row = |[object, counter, instance]: [&str; 3], value: u64| {
         let names = [&format!("SQLServer:{object}"), counter, instance];
-        let value = if counter == "User Connections" { state.server.sessions().len() } else { 0 };
         let padded = names.into_iter().map(|name| text(format!("{name:128}")));
         padded.chain([int(value as i64)]).collect()
     };
-    COUNTERS.map(row).into()
+    let connections = state.server.sessions().len() as u64;
+    let value =
+        |[_, counter, _]: [&str; 3]| if counter == "User Connections" { connections } else { 0 };
+    let mut rows: Rows = COUNTERS.map(|names| row(names, value(names))).into();
+    let shared = state.server.instance.shared();
+    let names: Vec<_> = shared.entries().keys().cloned().collect();
+    for database in names.iter().filter_map(|name| shared.database(name)) {
+        let name = database.name();
+        // A counter "per second" is a sum since the start (SQL Server docs, this view).
+        rows.push(row(["Databases", "Log Bytes Flushed/sec", name], database.log_bytes_written()));
+        let kilobytes = database.undo_left(shared.faults.get().undo_rate) >> 10;
+        rows.push(row(["Database Replica", "Log remaining for undo", name], kilobytes));
+    }
+    rows
 }
 
 fn file_statistics(state: &State, database: &str) -> Rows {

@@ -1,6 +1,10 @@
 //! Views of sessions, their requests and their transactions.
 
-use super::{Rows, View, groups::STATE, int, maybe, text};
+use super::{
+    Rows, View,
+    groups::{STATE, moments},
+    int, maybe, text,
+};
 use crate::{
     catalog::On,
     server::{Activity, SessionEntry},
@@ -38,7 +42,8 @@ pub(super) const VIEWS: &[View] = &[
         columns: "session_id smallint, request_id int, start_time datetime, status nvarchar(30), \
                   command nvarchar(32), database_id smallint, user_id int, blocking_session_id \
                   smallint, wait_type nvarchar(60), wait_time int, wait_resource nvarchar(256), \
-                  percent_complete real, total_elapsed_time int",
+                  percent_complete real, cpu_time int, total_elapsed_time int, reads bigint, \
+                  writes bigint",
         permission: None,
         rows: requests,
     },
@@ -79,6 +84,8 @@ pub const SYSTEM_SESSIONS: [(i64, &str); 5] = [
     (4, "SIGNAL HANDLER"),
     (5, "TASK MANAGER"),
 ];
+
+const RECOVERY_SESSION: i64 = 30;
 
 fn sees_all(state: &State) -> bool {
     state.holds("VIEW SERVER STATE", &On::Server)
@@ -251,7 +258,10 @@ fn requests(state: &State, _: &str) -> Rows {
                 int(blocked.map_or(0, |_| (now - start) / 1_000)),
                 text(blocked.map_or("", |(_, lock)| lock)),
                 Value::Float(activity.percent),
+                int(0),
                 int((now - start) / 1_000),
+                int(0),
+                int(activity.writes),
             ]
         };
     let system = SYSTEM_SESSIONS.iter().filter(|_| all);
@@ -260,6 +270,14 @@ fn requests(state: &State, _: &str) -> Rows {
             row(*id, state.server.start_time, "background", command, int(1), Activity::default())
         })
         .collect();
+    // A recovery has a percentage (SQL Server docs, this view).
+    for group in moments(state).filter(|group| all && group.recovers) {
+        for name in group.databases.keys() {
+            let activity = Activity { percent: group.recovered_percent, ..Activity::default() };
+            let database = maybe(state.database_id(name), int);
+            rows.push(row(RECOVERY_SESSION, now, "background", "DB STARTUP", database, activity));
+        }
+    }
     for session in
         state.server.sessions().iter().filter(|session| all || session.spid == state.spid)
     {

@@ -57,12 +57,19 @@ impl<'a> Progress<'a> {
 
     /// Lets the time pass that a switch asks for. It counts as nearly all of the work.
     pub(super) async fn wait(&self, takes: Duration) {
+        self.wait_for_share(takes, 99.0).await;
+    }
+
+    /// Lets time pass in which the work gets on by so many percent. That the request counts its
+    /// writes meanwhile is from the docs of `sys.dm_exec_requests`.
+    pub(super) async fn wait_for_share(&self, takes: Duration, percent: f64) {
         if takes.is_zero() {
             return;
         }
         for _ in 0..100 {
             sleep(takes / 100).await;
-            self.advance(0.99);
+            self.session.entry.activity().writes += 1;
+            self.advance(percent / 100.0);
         }
     }
 

@@ -145,6 +145,9 @@ impl Job<'_> {
         let least = if log { switches.log_backups_take } else { switches.backups_take };
         let moving = crate::store::pace::time_for(backup.bytes(), switches.disk_rate);
         self.progress.wait(shared.between(least) + moving).await;
+        let copying_log = crate::store::pace::time_for(backup.log_bytes(), switches.disk_rate);
+        let share = if switches.backup_percent_covers_log { 0.9 } else { 0.0 };
+        self.progress.wait_for_share(copying_log, share).await;
         let (header, content) = early.map_or_else(|| backup.read(), Ok)?;
         let header =
             Header { finished: server.now(), created: server.catalog.read().created, ..header };

@@ -5,7 +5,7 @@ mod applock;
 mod configure;
 mod given;
 mod linked;
-mod load;
+pub(super) mod load;
 mod master_key;
 mod system;
 
@@ -41,7 +41,7 @@ fn parameters_of(procedure: &str) -> &'static [&'static str] {
         "sp_server_diagnostics" => &["@repeat_interval"],
         "xp_readerrorlog" => &["@p1", "@p2", "@p3"],
         "xp_msver" => &["@optname"],
-        "sp_standin_load" => &["@log_bytes", "@data_bytes"],
+        "sp_standin_load" => &["@log_bytes", "@data_bytes", "@sessions"],
         "sp_configure" => &["@configname", "@configvalue"],
         "sp_addlinkedserver" => &[
             "@server",

@@ -29,7 +29,7 @@ async fn a_backup_of_counted_data_takes_its_time_and_restores_the_size() {
 async fn log_that_a_copy_has_not_redone_is_kept_until_the_volume_is_full() {
     let mut replicas = Replicas::with_shop().await;
     replicas.servers[1].instance.faults().set(|it| it.redo_rate = Some(0));
-    let load = "USE shop; EXEC sp_standin_load @log_bytes = 8600000000";
+    let load = "USE shop; EXEC sp_standin_load @log_bytes = 8589934592";
     let backup = "BACKUP LOG shop TO DISK = N'NUL'";
     for text in [load, backup, load, backup] {
         replicas.fine(0, text).await;
@@ -39,9 +39,8 @@ async fn log_that_a_copy_has_not_redone_is_kept_until_the_volume_is_full() {
     assert_eq!(replicas.numbers(0, load).await, [9002]);
 
     replicas.servers[1].instance.faults().set(|it| it.redo_rate = Some(1 << 30));
-    sleep(Duration::from_secs(12)).await;
     replicas.until(0, QUEUES, &["0", "8"]).await;
-    sleep(Duration::from_secs(6)).await;
+    sleep(Duration::from_secs(12)).await;
     replicas.fine(0, backup).await;
     replicas.fine(0, load).await;
     replicas.until(0, LOG, &["LOG_BACKUP", "8", "16"]).await;
@@ -54,4 +53,16 @@ async fn a_synchronous_commit_waits_for_the_link() {
     let began = Instant::now();
     replicas.fine(0, "USE shop; EXEC sp_standin_load @log_bytes = 524288000").await;
     assert_eq!(began.elapsed().as_secs_f64().round(), 5.0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_shows_how_much_it_has_yet_to_undo() {
+    let s = &mut shop().await;
+    s.server.instance.faults().set(|it| it.undo_rate = Some(1 << 20));
+    run(s, "USE shop; BEGIN TRANSACTION; EXEC sp_standin_load @log_bytes = 104857600").await.fine();
+    run(s, "ROLLBACK").await.fine();
+    sleep(Duration::from_secs(40)).await;
+    let left = "SELECT cntr_value / 1024 FROM sys.dm_os_performance_counters \
+                WHERE RTRIM(counter_name) = N'Log remaining for undo' AND RTRIM(instance_name) = N'shop'";
+    assert_eq!(run(s, left).await.row(), ["60"]);
 }
