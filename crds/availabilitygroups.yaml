@@ -720,6 +720,13 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 8
                         type: array
+                      terminationGracePeriodSeconds:
+                        description: |-
+                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
+                        format: int32
+                        minimum: 30
+                        type: integer
                       tolerations:
                         description: "Pod tolerations, such as `{key: databases, operator: Exists}`."
                         items:
@@ -1761,6 +1768,13 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 8
                         type: array
+                      terminationGracePeriodSeconds:
+                        description: |-
+                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
+                        format: int32
+                        minimum: 30
+                        type: integer
                       tolerations:
                         description: "Pod tolerations, such as `{key: databases, operator: Exists}`."
                         items:
@@ -3105,6 +3119,13 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     maxItems: 8
                     type: array
+                  terminationGracePeriodSeconds:
+                    description: |-
+                      Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                      30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
+                    format: int32
+                    minimum: 30
+                    type: integer
                   tolerations:
                     description: "Pod tolerations, such as `{key: databases, operator: Exists}`."
                     items:
@@ -3394,6 +3415,13 @@ spec:
                 - false
                 maxLength: 1024
                 x-kubernetes-preserve-unknown-fields: true
+              secondaryMaxLagSeconds:
+                description: |-
+                  Service `-ro` leaves out a secondary whose redo is more than so many seconds behind: at least
+                  30. If all are, it has no endpoint. Default: no limit.
+                format: int32
+                minimum: 30
+                type: integer
               serverObjects:
                 description: "Settings, logins, Agent jobs and scripts that are kept alike on all replicas. Default: none."
                 properties:
@@ -4570,6 +4598,13 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 8
                         type: array
+                      terminationGracePeriodSeconds:
+                        description: |-
+                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
+                        format: int32
+                        minimum: 30
+                        type: integer
                       tolerations:
                         description: "Pod tolerations, such as `{key: databases, operator: Exists}`."
                         items:
@@ -6004,6 +6039,9 @@ spec:
                   to:
                     description: The new primary.
                     type: string
+                  writesBlocked:
+                    description: Whether clients cannot write yet. The last phase, Recovered, ends when they can.
+                    type: boolean
                 required:
                 - kind
                 - to
@@ -6037,6 +6075,53 @@ spec:
               primary:
                 description: The primary that serves clients.
                 type: string
+              progress:
+                description: |-
+                  Seedings, recoveries, rollbacks, backups and copies that catch up, if they take long: the first
+                  twenty.
+                items:
+                  description: How far some long work is.
+                  properties:
+                    activity:
+                      description: What SQL Server does. Sending and Redo are the queues of a copy that catches up.
+                      enum:
+                      - Recovery
+                      - Seeding
+                      - Reverting
+                      - Rollback
+                      - Sending
+                      - Redo
+                      - Backup
+                      type: string
+                    database:
+                      description: The database, if SQL Server names it.
+                      type: string
+                    estimatedEnd:
+                      description: >-
+                        When it ends at the rate of the last minute. Absent if what is left does not
+                        shrink.
+                      format: date-time
+                      type: string
+                    percent:
+                      description: The percentage that is done.
+                      format: int32
+                      type: integer
+                    remainingBytes:
+                      description: The bytes that are left.
+                      format: int64
+                      type: integer
+                    replica:
+                      description: The replica with the copy, or the twin or stage that has it.
+                      type: string
+                    stalledSeconds:
+                      description: For how long nothing has moved, if that is at least 30 seconds.
+                      format: int64
+                      type: integer
+                  required:
+                  - activity
+                  - replica
+                  type: object
+                type: array
               quorum:
                 description: Current commit quorum, followed by `-> N` if a change is pending.
                 type: string

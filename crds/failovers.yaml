@@ -82,6 +82,11 @@ spec:
                 x-kubernetes-validations:
                 - message: spec.expiresAfterSeconds must be from 1 to 86400; the default is 300
                   rule: self >= 1 && self <= 86400
+              immediate:
+                description: |-
+                  If true, a planned request waits neither for log that the new primary has yet to redo, nor
+                  for long transactions. No data is lost, but writes may stop for long. Default: false.
+                type: boolean
               leader:
                 description: |-
                   Group to make the leader (primary site): this group or its twin. With mode Planned, apply

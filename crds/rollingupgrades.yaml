@@ -228,6 +228,11 @@ spec:
                     x-kubernetes-validations:
                     - message: spec.readOnly.drainSeconds must be from 0 to 600; the default is 10
                       rule: self >= 0 && self <= 600
+                  immediate:
+                    description: |-
+                      If true, the start waits neither for copies that lag nor for long transactions. No data is
+                      lost, but production stays read-only for longer, and readers may see old data. Default: false.
+                    type: boolean
                   maximumSeconds:
                     description: |-
                       Seconds until production becomes writable again if the switch has not happened: 10 to 86400.
@@ -237,6 +242,13 @@ spec:
                     x-kubernetes-validations:
                     - message: spec.readOnly.maximumSeconds must be from 10 to 86400; the default is 900
                       rule: self >= 10 && self <= 86400
+                  startDeadline:
+                    description: |-
+                      Production does not become read-only after this time, such as `2026-03-01T23:00:00+01:00`,
+                      even if Start is approved. Default: none.
+                    format: date-time
+                    maxLength: 40
+                    type: string
                 type: object
               rehearsal:
                 description: |-

@@ -85,6 +85,12 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Database {{ $labels.database }} on {{ $labels.namespace }}/{{ $labels.replica }} is {{ $value }} seconds behind its primary.
+        - alert: QuorateRedoBlocked
+          expr: max by (namespace, group) (quorate_group_warning{reason="RedoBlocked"})
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: A copy in group {{ $labels.namespace }}/{{ $labels.group }} redoes no log, so its readers see old data and the primary's log is growing.
         - alert: QuorateDatabaseSuspended
           expr: max by (namespace, group, replica, database) (quorate_database_suspended) == 1
           for: 10m

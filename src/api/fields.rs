@@ -65,6 +65,7 @@ pub const FIELDS: &[(&str, &[CopyPurpose], StageRule)] = &[
     ("resources", ALL, MayDiffer),
     ("restoreFrom", &[], MayDiffer),
     ("secondaryConnections", WITH_DATA, Equal(|group| json!(group.secondary_connections))),
+    ("secondaryMaxLagSeconds", WITH_DATA, Equal(|group| json!(group.secondary_max_lag))),
     ("serverObjects", ALL, Entries(server_objects)),
     ("services", WITH_DATA, Equal(services)),
     ("stageOf", &[], OwnCheck),

@@ -53,6 +53,8 @@ const COSTLY_FAILURE_THRESHOLD: Duration = Duration::from_mins(1);
 const RETENTION_INTERVAL: Duration = Duration::from_hours(1);
 /// How long the instances may take to look up in msdb who took a log backup.
 const MSDB_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// The backup of a smaller database takes about a minute at most.
+const LARGE_DATABASE_BYTES: u64 = 10_000_000_000;
 /// SQL Server's error for a differential backup without a full backup as its base.
 const NO_BASE: i32 = 3035;
 
@@ -74,8 +76,9 @@ pub(super) struct StreamContext<'a> {
     pub wake: Notify,
     /// Limits concurrent log backups.
     pub logs: Semaphore,
-    /// Limits concurrent full and differential backups.
-    pub data: Semaphore,
+    /// Limit concurrent full and differential backups. Small databases do not wait for large ones.
+    pub small_data: Semaphore,
+    pub large_data: Semaphore,
     /// Limits concurrent folder listings, which take memory.
     pub listings: Semaphore,
     /// The backup line that `line::find` returned last. The mutex is held while `find` runs.
@@ -291,10 +294,13 @@ impl<'a> DatabaseLoops<'a> {
             let chain = self.known.lock().chain.clone()?;
             due::data(&chain, &observed.primary, database, &self.shared.policy.schedule)
         };
-        if due(&self.next_probe().await).is_none() {
+        let probed = self.next_probe().await;
+        if due(&probed).is_none() {
             return Ok(false);
         }
-        let permit = self.shared.data.acquire().await;
+        let is_large = probed.1.bytes >= LARGE_DATABASE_BYTES;
+        let queue = if is_large { &self.shared.large_data } else { &self.shared.small_data };
+        let permit = queue.acquire().await;
         // The wait for the semaphore may have taken hours, and another pod may have taken the
         // backup meanwhile. So probe and list again.
         self.shared.wake.notify_one();

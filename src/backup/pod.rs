@@ -261,7 +261,7 @@ impl BackupPod {
             .ok_or_else(|| BackupError::transient(why))
     }
 
-    /// Runs a BACKUP or RESTORE, and cancels the statement if its percentage does not change for
+    /// Runs a BACKUP or RESTORE, and cancels the statement if it does no work for
     /// `stall`. `progress` receives the percentage.
     pub async fn execute_long(
         &self,
@@ -276,7 +276,7 @@ impl BackupPod {
             probe::read_session(&self.send(&target, probe::SESSION, SHORT_BATCH_TIMEOUT).await?)
                 .map_err(BackupError::unreadable)?;
         let watch = async {
-            let mut percent = 0.0;
+            let mut last = (0.0, 0);
             let mut progressed = Instant::now();
             let mut observed = Instant::now();
             while progressed.elapsed() < stall && observed.elapsed() < PROGRESS_POLL_TIMEOUT {
@@ -285,9 +285,10 @@ impl BackupPod {
                     self.query(at, &probe::progress(session), probe::read_progress).await
                 {
                     observed = Instant::now();
-                    if now != Some(percent) {
-                        (percent, progressed) = (now.unwrap_or(percent), observed);
-                        progress(percent);
+                    if now != Some(last) {
+                        last = now.unwrap_or(last);
+                        progressed = observed;
+                        progress(last.0);
                     }
                 }
             }

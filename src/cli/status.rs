@@ -116,6 +116,34 @@ pub(super) async fn warn_of_silence(session: &KubeSession) {
     eprint!("{}", silence(session, Timestamp::now()).await);
 }
 
+const MAX_PROGRESS_LINES: usize = 4;
+
+fn progress(work: &crate::model::status::ProgressStatus, now: Timestamp) -> String {
+    use crate::model::{backup::size_in_words, status::ServerActivity};
+    let (verb, place) = match work.activity {
+        ServerActivity::Recovery => ("recovering", "on"),
+        ServerActivity::Seeding => ("seeding", "to"),
+        ServerActivity::Reverting => ("reverting", "on"),
+        ServerActivity::Rollback => ("rolling back a transaction in", "on"),
+        ServerActivity::Sending => ("sending the log of", "to"),
+        ServerActivity::Redo => ("redoing the log of", "on"),
+        ServerActivity::Backup => ("backing up", "on"),
+    };
+    let end = match (&work.estimated_end, work.stalled_seconds) {
+        (_, Some(seconds)) => format!("STALLED for {seconds} s"),
+        (Some(end), None) => {
+            let seconds = end.0.duration_since(now).as_secs().max(0);
+            format!("about {:#} to go", jiff::SignedDuration::from_secs(seconds))
+        }
+        (None, None) => "its end is not in sight".into(),
+    };
+    let left = work.remaining_bytes.map(|it| format!("{} left", size_in_words(it.unsigned_abs())));
+    let figures = [work.percent.map(|percent| format!("{percent} %")), left, Some(end)];
+    let figures: Vec<_> = figures.into_iter().flatten().collect();
+    let database = work.database.as_deref().unwrap_or("a database");
+    format!("{verb} {database} {place} {}: {}", work.replica, figures.join(", "))
+}
+
 /// What can be restored.
 fn backups(status: &AvailabilityGroupStatus, recoverable: &Condition) -> String {
     let backup = status.backup.clone().unwrap_or_default();
@@ -182,16 +210,20 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
     }
     if let Some(last) = &status.last_failover {
         let seconds = last.seconds();
+        let since = if last.writes_blocked { ", and no writes since" } else { "" };
         let from = last.from.as_deref().unwrap_or("none");
         let at = last.at.as_ref().map(|at| ago(at.0, now)).unwrap_or_default();
         line(
             "Last failover",
             &format!(
-                "{at}, from {from} to {}, {}, {seconds:.1} s",
+                "{at}, from {from} to {}, {}, {seconds:.1} s{since}",
                 last.to,
                 last.kind.to_lowercase()
             ),
         );
+    }
+    for work in status.progress.iter().take(MAX_PROGRESS_LINES) {
+        line("In progress", &progress(work, now));
     }
     if let Some(found) = condition(status, ConditionType::Imported) {
         line("Import", &format!("{}: {}", found.reason, found.message));

@@ -18,8 +18,20 @@ impl Kube {
     /// Deletes a pod, so that its StatefulSet re-creates it. The UID makes sure that it is the pod
     /// that was observed. If it is gone already, that is no error.
     pub async fn delete_pod(&self, namespace: &str, pod: &str, uid: &str) -> Result<(), Error> {
+        self.delete_pod_within(namespace, pod, uid, None).await
+    }
+
+    /// The same with another grace period than the pod's own.
+    pub async fn delete_pod_within(
+        &self,
+        namespace: &str,
+        pod: &str,
+        uid: &str,
+        grace_period_seconds: Option<u32>,
+    ) -> Result<(), Error> {
+        let params = DeleteParams { grace_period_seconds, ..DeleteParams::default() };
         let pod = self.named::<Pod>(namespace, pod);
-        let Err(error) = pod.delete(Some(uid), DeleteParams::default()).await else {
+        let Err(error) = pod.delete(Some(uid), params).await else {
             return Ok(());
         };
         let there = pod.get().await?;

@@ -92,6 +92,7 @@ pub fn deployment_name(group: &Group) -> String {
 /// The Deployment of the pod that takes backups. Its probes decide nothing: no client waits for it,
 /// and the operator reports a pod that has fallen silent.
 pub fn deployment(group: &Group, backup: &Backup, runs: bool) -> Value {
+    let template = template(group, STREAM, &backup.store, &PodTask::Stream(backup.policy.clone()));
     let spec = json!({
         "replicas": u8::from(runs),
         "revisionHistoryLimit": 0,
@@ -99,7 +100,8 @@ pub fn deployment(group: &Group, backup: &Backup, runs: bool) -> Value {
         // A pod with old settings must not go on when the new one cannot start: its reports would
         // hide that.
         "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 0, "maxUnavailable": 1 } },
-        "template": template(group, STREAM, &backup.store, &PodTask::Stream(backup.policy.clone())),
+        // An eviction would begin a backup of hours again. The spec's own annotations win.
+        "template": merged(json!({ "metadata": { "annotations": stays() } }), template),
     });
     with(unwanted_deployment(group), "spec", spec)
 }

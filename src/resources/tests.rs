@@ -77,7 +77,7 @@ fn a_pod_has_time_to_hand_over_and_then_its_server_is_asked_to_stop() {
         "a script in front of it keeps SIGTERM to itself"
     );
     assert_eq!(server["lifecycle"], json!({ "preStop": { "sleep": { "seconds": 20 } } }));
-    assert_eq!(pod["terminationGracePeriodSeconds"], 120);
+    assert_eq!(pod["terminationGracePeriodSeconds"], 1_800);
 }
 
 #[test]

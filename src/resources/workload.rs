@@ -16,8 +16,6 @@ use std::collections::BTreeSet;
 
 /// The user and the group of SQL Server's image, and of Quorate's own.
 pub(super) const USER_ID: i64 = 10_001;
-/// Seconds that a pod has to stop. A switchover and a clean shutdown fit into them.
-const TERMINATION_GRACE_SECONDS: i64 = 120;
 /// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves to
 /// another replica, which takes a real SQL Server 3 to 6 seconds.
 const PRE_STOP_DELAY_SECONDS: i64 = 20;
@@ -214,7 +212,7 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
     let (native, plain): (Vec<_>, Vec<_>) =
         sidecars.partition(|it| it.get("restartPolicy").is_some());
     let spec = json!({
-        "terminationGracePeriodSeconds": TERMINATION_GRACE_SECONDS,
+        "terminationGracePeriodSeconds": settings.termination_grace_seconds(),
         "readinessGates": [{ "conditionType": GATE }],
         "nodeSelector": node_selector(settings),
         "affinity": affinity(group, settings),

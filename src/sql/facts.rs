@@ -131,6 +131,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
         started: row.millisecond("utc_now")?.ok_or("GETUTCDATE() is NULL")? - uptime,
         ticks: row.number("ticks")?,
         backup_for: row.duration("backup_for")?,
+        has_long_request: row.number("long_requests")? > Some(0),
     })
 }
 

@@ -16,6 +16,7 @@ pub mod managed;
 pub mod orphans;
 pub mod position;
 pub mod probe;
+pub mod progress;
 pub mod script;
 mod secret;
 pub mod space;

@@ -161,7 +161,8 @@ SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name,
        (SELECT COUNT(*) FROM sys.server_principals AS p WHERE p.name = N'sa' AND p.is_disabled = 0) AS sa_enabled,
        i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime, i.sqlserver_start_time_ms_ticks AS ticks, GETUTCDATE() AS utc_now,
        (SELECT MAX(DATEDIFF(second, q.start_time, GETDATE())) FROM sys.dm_exec_requests AS q
-        WHERE q.command = N'BACKUP DATABASE') AS backup_for
+        WHERE q.command = N'BACKUP DATABASE') AS backup_for,
+       (SELECT COUNT(*) FROM sys.dm_exec_requests AS q WHERE q.percent_complete > 0) AS long_requests
 FROM sys.dm_os_sys_info AS i;";
 
 const CERTIFICATES: &str = "\

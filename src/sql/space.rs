@@ -3,7 +3,10 @@
 use super::cells::Cells;
 use crate::{
     decide::observation::{LargeLog, Volume},
-    model::claim::LOG_FOLDER,
+    model::{
+        claim::LOG_FOLDER,
+        log_space::{LogSpace, LogSpaces},
+    },
 };
 use std::time::Duration;
 use tiberius::Row;
@@ -59,4 +62,37 @@ pub fn read_large_logs(rows: &[Row]) -> Vec<LargeLog> {
         })
     };
     rows.iter().map(Cells).filter_map(read).collect()
+}
+
+/// The room for each log. File 2 is the log, and no log file grows beyond 2 TiB. A secondary does not
+/// report the sizes (SQL Server docs, `sys.dm_db_log_stats`).
+pub const LOG_SPACE: &str = "\
+SELECT d.name, d.log_reuse_wait_desc, CAST(l.active_log_size_mb * 1048576 AS bigint) AS active_bytes,
+       CAST(l.total_log_size_mb * 1048576 AS bigint) AS file_bytes, v.available_bytes,
+       (SELECT SUM(CAST(CASE WHEN f.growth = 0 THEN f.size WHEN f.max_size < 0 THEN 268435456 ELSE f.max_size END AS bigint))
+        FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.type = 1) AS max_pages
+FROM sys.databases AS d
+CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
+CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
+WHERE d.database_id > 4 AND d.state = 0
+    AND CAST(DATABASEPROPERTYEX(d.name, N'Updateability') AS nvarchar(128)) = N'READ_WRITE';";
+
+/// A size that SQL Server does not report is unknown, and no lack of room.
+pub fn read_log_space(rows: &[Row]) -> Result<LogSpaces, String> {
+    let mut logs = LogSpaces::default();
+    for row in rows.iter().map(Cells) {
+        let Some(name) = row.name("name")? else { continue };
+        let Some(active) = row.number("active_bytes")? else { continue };
+        let Some(on_volume) = row.number("available_bytes")? else { continue };
+        let in_file = row.number("file_bytes")?.map_or(0, |file| file.saturating_sub(active));
+        let room = in_file.max(0).saturating_add(on_volume);
+        let waits_for = row.text("log_reuse_wait_desc")?;
+        let waits_for_copy = waits_for.as_deref() == Some("AVAILABILITY_REPLICA");
+        let max_size = row.number("max_pages")?.map(|pages| pages.max(0).saturating_mul(8_192));
+        logs.0.insert(
+            name,
+            LogSpace { active: active.max(0), room: room.max(0), max_size, waits_for_copy },
+        );
+    }
+    Ok(logs)
 }

@@ -1,9 +1,9 @@
 //! The oldest transaction of a client, if it is long.
 
 use super::{Error, cells::Cells, statement::session::foreign};
-use crate::{
-    decide::pause::{OPEN_TRANSACTION_MAX_AGE, PauseDelay},
-    model::ReplicaName,
+use crate::model::{
+    ReplicaName,
+    pause::{OPEN_TRANSACTION_MAX_AGE, PauseDelay},
 };
 use tiberius::Row;
 

@@ -95,9 +95,9 @@ fn the_next_step_follows_from_the_pods_the_policy_and_what_else_is_under_way() {
             |observation| came_back(observation, true, Duration::from_secs(600)),
             "AwaitingFailover",
         ),
-        (&[0], |observation| backs_up(observation, 3_600), "PodsOutdated"),
-        (&[0], |observation| backs_up(observation, 21_600), "Counting: hand over to orders-1"),
-        (&[0, 1], |observation| backs_up(observation, 3_600), "Updating: restart orders-1"),
+        (&[0], |observation| backs_up(observation, 599), "PodsOutdated"),
+        (&[0], |observation| backs_up(observation, 600), "Counting: hand over to orders-1"),
+        (&[0, 1], |observation| backs_up(observation, 599), "Updating: restart orders-1"),
         (&[0, 2], |observation| observation.upgrade = Some(upgrade()), "PodsOutdated"),
         (&[0, 2], |observation| by_hand(observation, "1"), "AwaitingRestart"),
         (&[0, 2], |observation| waits_for_node(observation, 1), "Updating"),
@@ -179,9 +179,24 @@ fn came_back(observation: &mut Observation, again: bool, in_order_for: Duration)
     observation.update.in_order_for = in_order_for;
 }
 
-/// A full backup of the primary began some seconds ago.
+/// A full backup of the primary has run for a day, and has stood still for some seconds.
 fn backs_up(observation: &mut Observation, seconds: u64) {
-    for_all(observation, |facts| facts.server.backup_for = Some(Duration::from_secs(seconds)));
+    use quorate_policy::{
+        decide::observation::progress::{WorkProgress, WorkSubject},
+        model::status::ServerActivity,
+    };
+    let day = Duration::from_hours(24);
+    for_all(observation, |facts| facts.server.backup_for = Some(day));
+    let replica = observation.primary_name().unwrap().to_string();
+    observation.progress.running.push(WorkProgress {
+        subject: WorkSubject { activity: ServerActivity::Backup, replica, database: None },
+        percent: Some(50),
+        remaining_bytes: None,
+        lasting: day,
+        stalled_for: Duration::from_secs(seconds),
+        commit_lag: Duration::ZERO,
+        ends: None,
+    });
 }
 
 fn upgrade() -> ActiveUpgrade {

@@ -137,6 +137,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, persistentvolumeclaim: data-orders-0}
             exp_annotations: {summary: Volume shop/data-orders-0 has less than 10% free space or will be full in four hours.}
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_group_warning{namespace="shop", group="orders", reason="RedoBlocked"}', values: '1x10'}
+      - {series: 'quorate_group_warning{namespace="shop", group="wiki", reason="MovingTag"}', values: '1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateRedoBlocked}
+      - eval_time: 6m
+        alertname: QuorateRedoBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, group: orders}
+            exp_annotations: {summary: "A copy in group shop/orders redoes no log, so its readers see old data and the primary's log is growing."}
   # A copy is suspended, so the primary's log grows. The certificate of one pod has three days and half an hour left.
   - interval: 1m
     input_series:

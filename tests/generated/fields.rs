@@ -51,7 +51,8 @@ const FREE: &[&str] = &[
     "traffic.extraSelector services.annotations services.loadBalancerClass services.loadBalancerSourceRanges",
     // They give access to the data of a group that the editor manages
     // (docs/reference/permissions.md), and to no password.
-    "logins.databases.name logins.databases.roles readOnly.allowedLogins verify.database \
+    "logins.databases.name logins.databases.roles readOnly.allowedLogins readOnly.startDeadline \
+     verify.database \
      verify.query verify.expect",
     "script.configMap.name script.configMap.files script.configMap.database script.configMap.variables",
     "databases.name databases.restoreFrom.database databases.restoreFrom.pointInTime",

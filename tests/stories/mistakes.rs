@@ -43,6 +43,7 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
             "spec.logins",
         ),
         ("databases", json!([{ "name": "orders" }, { "name": "ORDERS" }]), "spec.databases"),
+        ("secondaryMaxLagSeconds", json!(0), "spec.secondaryMaxLagSeconds"),
         ("acceptEula", json!(false), "spec.acceptEula"),
         ("image", json!("two words"), "spec.image"),
         ("edition", json!("Standard"), "spec.edition"),

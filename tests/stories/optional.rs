@@ -47,6 +47,7 @@ fn in_place() -> Value {
         "encryption": { "certificates": [{ "secretName": "one" }] },
         "readOnlyRouting": { "address": "orders-ro.shop.svc:1433" },
         "requiredSynchronizedSecondariesToCommit": 2, "secondaryConnections": "ReadIntentOnly",
+        "secondaryMaxLagSeconds": 300,
         "upgradesFrom": ["other"], "disableSa": true, "hibernate": false, "paused": false,
     })
 }
@@ -63,7 +64,7 @@ fn of_pods() -> Value {
             "hostAliases": [{ "ip": "192.0.2.1", "hostnames": ["dc.example"] }],
             "imagePullSecrets": [{ "name": "pull" }], "nodeSelector": { "kubernetes.io/os": "linux" },
             "priorityClassName": "high", "requireSpread": true, "serviceAccountName": "orders",
-            "securityContext": { "supplementalGroups": [2_000] },
+            "securityContext": { "supplementalGroups": [2_000] }, "terminationGracePeriodSeconds": 600,
             "sidecars": [{ "name": "exporter", "image": "exporter" }],
             "tolerations": [{ "key": "database", "operator": "Exists" }],
             "topologySpreadConstraints": [spread],

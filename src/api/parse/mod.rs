@@ -90,6 +90,7 @@ pub(super) fn parse_leniently(
         } else {
             SecondaryConnections::All
         }),
+        secondary_max_lag: secondary_max_lag(&mut validator, spec),
         failover: failover(&mut validator, spec),
         update: pods::update(&mut validator, spec),
         certificate_rotation: names::certificate_rotation(&mut validator, rotation.as_deref()),
@@ -276,6 +277,13 @@ fn stage_of(
     let group = other("spec.stageOf.group", &wanted.group)?;
     let expires_backups = wanted.expire_backups.unwrap_or_default();
     Some(Box::new(StageOf { group, database, expires_backups }))
+}
+
+fn secondary_max_lag(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Option<Duration> {
+    let seconds = spec.secondary_max_lag_seconds?;
+    let why = "must be at least 30, because the lag is read that seldom";
+    validator.require(seconds >= 30, "spec.secondaryMaxLagSeconds", why, "raise it, or remove it");
+    Some(Duration::from_secs(seconds.unsigned_abs().into()))
 }
 
 fn failover(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Failover {

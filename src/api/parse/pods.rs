@@ -140,6 +140,12 @@ fn memory(validator: &mut Validator, at: &str, resources: &Resources) -> u64 {
 /// Pod fields in the form that Kubernetes objects need.
 fn pod(validator: &mut Validator, at: &str, pod: &PodTemplate) -> Map<String, Value> {
     names::labels(validator, &format!("{at}.pod.labels"), &pod.labels);
+    validator.require(
+        pod.termination_grace_period_seconds.is_none_or(|seconds| seconds >= 30),
+        &format!("{at}.pod.terminationGracePeriodSeconds"),
+        "must be at least 30, for a switchover and a shutdown",
+        "raise it, or remove it",
+    );
     let pod = super::pod_fields::checked(validator, &format!("{at}.pod"), pod.clone());
     let mut fields = json!(pod).as_object().cloned().unwrap_or_default();
     fields.retain(|field, value| field != "requireSpread" && value.as_str() != Some(""));

@@ -55,6 +55,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         rehearsal: spec.rehearsal,
         read_only: seconds(read_only.maximum_seconds, DEFAULT_READ_ONLY_SECONDS),
         drain: seconds(read_only.drain_seconds, DEFAULT_DRAIN_SECONDS),
+        start_deadline: read_only.start_deadline.as_ref().map(|time| time.0.as_second()),
+        is_immediate: read_only.immediate.unwrap_or_default(),
         allowed: read_only
             .allowed_logins
             .iter()

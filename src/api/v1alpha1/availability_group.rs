@@ -279,6 +279,10 @@ pub struct AvailabilityGroupSpec {
     #[serde(default, deserialize_with = "super::scalar::word_or_no")]
     #[schemars(with = "Option<Scalar>", extend("enum" = ["All", "ReadIntentOnly", "No", false]))]
     pub secondary_connections: Option<SecondaryConnections>,
+    /// Service `-ro` leaves out a secondary whose redo is more than so many seconds behind: at least
+    /// 30. If all are, it has no endpoint. Default: no limit.
+    #[schemars(range(min = 30))]
+    pub secondary_max_lag_seconds: Option<i32>,
     /// Automatic failover settings.
     pub failover: Option<FailoverPolicy>,
     /// How a new image or other pod settings are rolled out.

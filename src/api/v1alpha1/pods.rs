@@ -205,6 +205,10 @@ pub struct PodTemplate {
     /// Pod priority class. Default: the cluster's default.
     #[schemars(length(max = 253))]
     pub priority_class_name: Option<String>,
+    /// Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+    /// 30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
+    #[schemars(range(min = 30))]
+    pub termination_grace_period_seconds: Option<i32>,
     /// Secrets for pulling images, such as `{name: registry}`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]

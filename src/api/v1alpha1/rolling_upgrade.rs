@@ -3,6 +3,7 @@
 
 use super::{Scalar, upgrade_status::RollingUpgradeStatus};
 use crate::model::upgrade::{Approval, RehearsalMode};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -312,7 +313,7 @@ pub struct Verification {
 
 /// How long production may be read-only, and which logins may still connect to its primary.
 #[skip_serializing_none]
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadOnly {
     /// Seconds until production becomes writable again if the switch has not happened: 10 to 86400.
@@ -326,6 +327,13 @@ pub struct ReadOnly {
         Rule::new("self >= 0 && self <= 600")
         .message("spec.readOnly.drainSeconds must be from 0 to 600; the default is 10"))]
     pub drain_seconds: Option<i32>,
+    /// Production does not become read-only after this time, such as `2026-03-01T23:00:00+01:00`,
+    /// even if Start is approved. Default: none.
+    #[schemars(extend("maxLength" = 40))]
+    pub start_deadline: Option<Time>,
+    /// If true, the start waits neither for copies that lag nor for long transactions. No data is
+    /// lost, but production stays read-only for longer, and readers may see old data. Default: false.
+    pub immediate: Option<bool>,
     /// Logins that may connect to the primary while production is read-only, such as for
     /// monitoring. They must not write. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

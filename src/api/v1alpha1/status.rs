@@ -10,7 +10,7 @@ use crate::model::{
     format::Format,
     hibernation::Hibernation,
     stage_fence::StageState,
-    status::{DatabaseStatus, ReplicaStatus},
+    status::{DatabaseStatus, ProgressStatus, ReplicaStatus},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
@@ -56,6 +56,10 @@ pub struct AvailabilityGroupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub databases: Vec<DatabaseStatus>,
+    /// Seedings, recoveries, rollbacks, backups and copies that catch up, if they take long: the first
+    /// twenty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub progress: Vec<ProgressStatus>,
     /// Logins in the spec, and those removed from it that still exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
@@ -181,6 +185,9 @@ pub struct LastFailover {
     /// The failover's phases, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<FailoverStep>,
+    /// Whether clients cannot write yet. The last phase, Recovered, ends when they can.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub writes_blocked: bool,
     /// When the failover completed.
     pub at: Option<Time>,
 }

@@ -115,7 +115,7 @@ impl DataReplicas {
                 if answer.last().is_some_and(Vec::is_empty) {
                     return "is no longer the primary";
                 }
-                if let (Some(bar), Ok(Some(percent))) = (&bar, probe::read_progress(&answer)) {
+                if let (Some(bar), Ok(Some((percent, _)))) = (&bar, probe::read_progress(&answer)) {
                     bar.set_position(percent as u64);
                 }
             }

@@ -74,6 +74,11 @@ async fn write_status(shared: &Shared, executed: &Executed, state: &mut State) {
     let before = state.last_status.get().or(writes.object.status.as_ref());
     let last = changed_primary(shared, observation, routed.as_ref(), &writes.object, before);
     let changed = last.as_ref().map(|last| last.kind.clone());
+    let last = last.or_else(|| {
+        let (last, took) = status::recovered(observation, before)?;
+        shared.health.metrics.part(decide::Part::Recovered, took);
+        Some(last)
+    });
     let wall = shared.wall();
     let mut status =
         status::status(&writes.object, observation, &report, &state.spec, last, before, wall);

@@ -13,7 +13,8 @@ use crate::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
             free_space::FreeSpace, log_backups::LogBackups, long_transactions::LongTransactions,
             lost_events::LostEvents, missing_pods::MissingPods, orphaned_users::OrphanedUsers,
-            unlisted_logins::UnlistedLogins, upgrade::UpgradeCheck, users::Users,
+            progress::ProgressReader, unlisted_logins::UnlistedLogins, upgrade::UpgradeCheck,
+            users::Users,
         },
         twin::TwinReader,
     },
@@ -51,6 +52,8 @@ readers! {
     unlisted_logins: UnlistedLogins,
     free_space: FreeSpace,
     long_transactions: LongTransactions,
+    // `twin` needs it.
+    progress: ProgressReader,
     // The order of the next five fields matters. `upgrade` and `twin` determine the group's role.
     // The role determines which server objects are copied (`managed`) and whether `backups` run.
     // `backups` determines in which databases `users` are read.

@@ -130,7 +130,8 @@ impl KubeWriter {
                 let Some(uid) = uid else { return Ok(()) };
                 admission::check_successor(&self.kube, observation, replica).await?;
                 volumes::check_stop(&self.kube, observation, replica).await?;
-                self.kube.delete_pod(&group.namespace, replica.as_str(), uid).await
+                let grace = crate::decide::rollout::outdated::grace_seconds(observation, replica);
+                self.kube.delete_pod_within(&group.namespace, replica.as_str(), uid, grace).await
             }
             Step::SetOwners => volumes::set_owners(&self.kube, observation).await,
             Step::MigratePod(replica) => {

@@ -152,6 +152,6 @@ async fn ask(
     }
 }
 
-fn is_refusal(error: &Error) -> bool {
+pub(super) fn is_refusal(error: &Error) -> bool {
     error.number().is_some() && !error.is_login_refused() && !error.is_right_missing()
 }

@@ -6,8 +6,8 @@ use crate::{
         connect::instances::{Instances, query},
         runtime::background::{Background, QUERY_WAIT_TIMEOUT},
     },
-    decide::pause::{self, PauseDelay},
-    model::ReplicaName,
+    decide::pause,
+    model::{ReplicaName, pause::PauseDelay},
     sql::transactions,
 };
 use std::time::Duration;

@@ -16,6 +16,7 @@ mod spec;
 mod state;
 mod status;
 mod traffic;
+mod verify;
 
 pub use publish::fault;
 

@@ -2,6 +2,7 @@
 
 use super::{
     dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, slot::SlotObserver, traffic,
+    verify::VerifyQueries,
 };
 use crate::{
     api::{self, RollingUpgrade},
@@ -15,30 +16,25 @@ use crate::{
         watch::pod_errors,
     },
     decide::{
-        distributed::{self, runner},
         observation::upgrade::UpgradeStep,
         upgrade::{
             self, Record, UpgradeObservation,
             observation::{
-                CertificateProblem, DatabaseServices, Endpoint, GeoFacts, QueryResult, ScriptFacts,
+                CertificateProblem, DatabaseServices, Endpoint, GeoFacts, ScriptFacts,
                 ScriptJobState, SlotFacts,
             },
             rehearsal::{Rehearsal, RehearsalPhase},
         },
     },
     k8s::{
-        Error, text,
+        Error,
         upgrade::{JobView, ServiceView},
     },
     model::{
         DatabaseName, GroupName, GroupRole, ReplicaName, Slot,
         upgrade::{self as model, DesiredUpgrade, Place},
     },
-    resources::{
-        OWN_IMAGE, PASSWORD,
-        upgrade::{job_name, script_name},
-    },
-    sql::{self, Secret},
+    resources::{OWN_IMAGE, upgrade::job_name},
 };
 use futures::future::{join_all, join3};
 use std::{
@@ -52,8 +48,6 @@ use tokio::time::Instant;
 const ENDPOINT_READ_INTERVAL: Duration = Duration::from_secs(5);
 /// How often certificates that were alike are compared again.
 const CERTIFICATE_COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
-/// Time limit for a query in `spec.verify`.
-const VERIFY_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What an upgrade needs besides its groups: Services and the script.
 #[derive(Clone)]
@@ -85,10 +79,8 @@ pub struct Observer {
     /// When the certificates were compared, and what was wrong.
     certificate: Option<(Instant, Option<CertificateProblem>)>,
     dry_runs: DryRuns,
-    /// When the verification began, and the answers to its queries.
-    answers: (i64, Vec<QueryResult>),
-    /// Milliseconds that they took.
-    answered_in: i64,
+    /// When the verification began, and its queries.
+    verification: Option<(i64, VerifyQueries)>,
     quiesced_passes: u32,
     in_sync_passes: u32,
 }
@@ -234,8 +226,7 @@ impl Observer {
         };
         Box::pin(self.logins.observe(&mut observation, &instances)).await;
         self.logs = Box::pin(read_logs(&mut observation, &instances, self.logs.take())).await;
-        observation.answers = self.answers(shared, &observation, instances.get(&Slot::Stage)).await;
-        observation.answered_in = self.answered_in;
+        Box::pin(self.verify(shared, &mut observation, instances.get(&Slot::Stage))).await;
         self.quiesced_passes =
             if upgrade::is_quiesced(&observation) { self.quiesced_passes + 1 } else { 0 };
         self.in_sync_passes =
@@ -335,38 +326,36 @@ impl Observer {
         Ok(surroundings)
     }
 
-    /// The answers to the queries, while the stage or a rehearsal is verified. The operator repeats
-    /// the queries until it has an answer to each of them.
-    async fn answers(
+    /// Adds the answers to the queries, while the stage or a rehearsal is verified.
+    async fn verify(
         &mut self,
         shared: &Shared,
-        observation: &UpgradeObservation,
+        observation: &mut UpgradeObservation,
         stage: Option<&Instances>,
-    ) -> Vec<QueryResult> {
-        let Some(record) = observation.own_record() else { return Vec::new() };
+    ) {
+        let known = self.verification.take();
+        let Some(record) = observation.own_record() else { return };
         let primary = observation.stage.found.as_ref().and_then(|group| Some(group.primary()?.0));
         let (since, replica) = match rehearsal(record) {
             Some(Rehearsal { phase: RehearsalPhase::Verifying { since, .. }, lent, .. }) => {
                 (*since, Some(lent))
             }
             _ if record.step == UpgradeStep::Verifying => (record.since, primary),
-            _ => return Vec::new(),
+            _ => return,
         };
-        let known =
-            self.answers.0 == since && self.answers.1.len() == observation.desired.verify.len();
-        if known && !self.answers.1.iter().any(|answer| matches!(answer, QueryResult::Silent(_))) {
-            return self.answers.1.clone();
-        }
         let facts = replica.and_then(|name| observation.stage.found.as_ref()?.facts.get(name));
         let mut queries = observation.desired.verify.iter();
         let replica = replica.filter(|_| {
             facts.is_some_and(|facts| queries.all(|it| facts.marks(&it.database).is_some()))
         });
-        let began = Instant::now();
-        let answers = ask(shared, &observation.desired, record.attempt, stage.zip(replica)).await;
-        self.answered_in = began.elapsed().as_millis() as i64;
-        self.answers = (since, answers.clone());
-        answers
+        let known = known.filter(|(began, _)| *began == since);
+        let (_, verification) =
+            self.verification.insert(known.unwrap_or((since, VerifyQueries::default())));
+        verification
+            .advance(shared, &observation.desired, record.attempt, stage.zip(replica))
+            .await;
+        observation.answers.clone_from(&verification.answers);
+        observation.answered_in = verification.took;
     }
 
     /// Makes the next reconcile read the Services and the script.
@@ -490,48 +479,4 @@ async fn job(
         Err(error) => ScriptJobState::Unknown(error.to_string()),
     };
     (state, has_other_image)
-}
-
-/// Runs the queries as the login of the script, so that they have no more rights than the stage's
-/// databases give.
-async fn ask(
-    shared: &Shared,
-    desired: &DesiredUpgrade,
-    attempt: u32,
-    at: Option<(&Instances, &ReplicaName)>,
-) -> Vec<QueryResult> {
-    let silent = |why: &str| vec![QueryResult::Silent(why.into()); desired.verify.len()];
-    let Some((stage, replica)) = at else { return silent("the stage databases are unreadable") };
-    let secret = match shared.kube.secret(&desired.namespace, &script_name(desired, attempt)).await
-    {
-        Ok(secret) => secret,
-        Err(error) => return silent(&error.to_string()),
-    };
-    let password = secret.and_then(|secret| text(&secret, PASSWORD));
-    let Some(password) = password.map(Secret::new) else {
-        return silent("the script login does not exist yet");
-    };
-    let login = runner(&distributed::attempt(&desired.name, attempt));
-    let asked = desired.verify.iter().map(|it| {
-        stage.run_as(replica, (&login, &password), &it.database, &it.query, VERIFY_QUERY_TIMEOUT)
-    });
-    join_all(asked).await.into_iter().map(answer).collect()
-}
-
-fn answer(result: Result<sql::Answer, sql::Error>) -> QueryResult {
-    match result {
-        Ok(answer) => {
-            sql::distributed::first_cell(&answer).map_or_else(QueryResult::Error, |value| {
-                // `expect` has at most 1024 characters, so a longer answer can never be equal to
-                // it.
-                QueryResult::Value(value.chars().take(1_025).collect())
-            })
-        }
-        // That says nothing about the script.
-        Err(error) if error.is_not_accessible() => QueryResult::Silent(error.to_string()),
-        Err(error) if error.number().is_some() && !error.is_transient() => {
-            QueryResult::Error(error.to_string())
-        }
-        Err(error) => QueryResult::Silent(error.to_string()),
-    }
 }

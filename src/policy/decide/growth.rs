@@ -119,6 +119,17 @@ fn for_restores(observation: &Observation, volume: &str) -> impl Iterator<Item =
     of_jobs.chain(of_imports).filter_map(move |problem| problem.needed_bytes.get(volume).copied())
 }
 
+/// The bytes by which the volume with the primary's logs may still grow.
+pub fn log_headroom(observation: &Observation) -> Option<u64> {
+    let all = claim::all(&observation.group);
+    let of_primary = |volume| {
+        let name = claim::name(volume, observation.primary_name()?);
+        all.iter().find(|it| it.name == name)
+    };
+    let claim = of_primary(claim::LOG).or(of_primary(claim::DATA))?;
+    bytes(claim.max_size?).checked_sub(facts(observation, claim)?.capacity?)
+}
+
 fn facts<'a>(observation: &'a Observation, claim: &Claim<'_>) -> Option<&'a ClaimFacts> {
     observation.claims.as_ref()?.get(&claim.name)
 }
@@ -231,6 +242,10 @@ fn stuck(observation: &Observation, log: &LargeLog) -> Option<String> {
         "AVAILABILITY_REPLICA" => (
             "a replica, twin or stage has not received it, or not redone it",
             "bring that back or remove it; see conditions Synchronized and TwinFollows",
+        ),
+        "ACTIVE_BACKUP_OR_RESTORE" => (
+            "a data backup keeps it until its end",
+            "move spec.backup.schedule away from heavy work such as index rebuilds",
         ),
         "ACTIVE_TRANSACTION" => ("a transaction is still open", "find it with DBCC OPENTRAN"),
         "REPLICATION" => ("change data capture or replication has not read it", "start that job"),

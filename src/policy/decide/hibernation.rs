@@ -198,7 +198,10 @@ fn stopping(observation: &Observation, stays: Option<&ReplicaName>) -> Option<Pl
         .iter()
         .filter(|(name, replica)| replica.pod.exists && Some(*name) != stays);
     let message = format!("waiting for {} to stop", list(left.map(|(name, _)| name))?);
-    Some(Plan::new(waiting(observation), message))
+    let modes = observation.group.pods.by_mode.values();
+    let grace = modes.map(|it| it.termination_grace_seconds()).max().unwrap_or_default();
+    let may_shut_down = lasting(observation).as_secs() < grace.into();
+    Some(Plan::new(if may_shut_down { Reason::Hibernating } else { waiting(observation) }, message))
 }
 
 /// `None`: the usual rules bring the group up.

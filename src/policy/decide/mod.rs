@@ -22,6 +22,7 @@ pub mod part;
 pub mod pause;
 pub mod plan;
 mod processes;
+pub mod progress;
 pub mod proof;
 pub mod reason;
 mod record_restore;

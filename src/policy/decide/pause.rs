@@ -10,43 +10,21 @@ use super::{
     diagnose::View,
     distributed::{ClientSession, CopyFacts, LinkProbe},
 };
-use crate::model::{DatabaseName, Mode, ReplicaName};
-use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt::Display, time::Duration};
-
-/// KiB of log that a copy may lack. Sending them takes one second on most networks.
-const MAX_SEND_QUEUE_KIB: i64 = 16 * 1_024;
-/// KiB of log that a copy may not have redone yet. That takes about a second, too.
-const MAX_REDO_QUEUE_KIB: i64 = 64 * 1_024;
-/// How long a transaction may have been open.
-pub const OPEN_TRANSACTION_MAX_AGE: Duration = Duration::from_secs(30);
+use crate::model::{
+    DatabaseName, Mode, ReplicaName,
+    pause::{MAX_REDO_QUEUE_KIB, MAX_SEND_QUEUE_KIB, OPEN_TRANSACTION_MAX_AGE, PauseDelay},
+};
+use std::{collections::BTreeMap, fmt::Display};
 
 /// How a person ends the wait of a `Failover`.
 pub const OVERRIDE: &str =
     "To accept that, delete this Failover, and ask again with spec.immediate or --immediate";
 
-/// The messages name no size, which would change the status all the time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum PauseDelay {
-    #[error("{database} on {copy} lacks more than {} MiB of log", MAX_SEND_QUEUE_KIB / 1_024)]
-    Send { database: DatabaseName, copy: String },
-    #[error("{database} on {copy} has more than {} MiB of log to redo", MAX_REDO_QUEUE_KIB / 1_024)]
-    Redo { database: DatabaseName, copy: String },
-    #[error(
-        "session {session} of login {login} on {primary} has had a transaction open for more than \
-         {} s; wait for it, or end it",
-        OPEN_TRANSACTION_MAX_AGE.as_secs()
-    )]
-    Transaction { session: i64, login: String, primary: ReplicaName },
-    #[error("{0} has not said whether it has a long transaction")]
-    Unknown(ReplicaName),
-}
-
 /// Whether a switchover is asked for or due, so that the primary's transactions have to be read.
 pub fn may_switch_over(observation: &Observation) -> bool {
     let primary = observation.primary_name().and_then(|name| observation.replicas.get(name));
     observation.request.as_ref().is_some_and(|request| !request.forced && !request.immediate)
-        || primary.is_some_and(|replica| replica.pod.outdated)
+        || primary.is_some_and(|replica| replica.pod.outdated || !replica.wanted)
 }
 
 /// What a switchover to this replica has to wait for.

@@ -51,5 +51,5 @@ pub const INCOMPLETE_COPY_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a restarted former primary waits before it connects to a new primary. If it connects
 /// earlier, SQL Server may refuse it for minutes (error 41104, observed on SQL Server 2025).
 pub const NEW_PRIMARY_GRACE_PERIOD: Duration = Duration::from_secs(30);
-/// A deleted pod is gone after this time: it has 120 s to end.
+/// After this time, the instance of a deleted pod has long stopped serving.
 pub const POD_DELETION_TIMEOUT: Duration = Duration::from_secs(150);

@@ -41,6 +41,9 @@ pub struct Group {
     pub disable_sa: bool,
     /// Which clients may connect to secondaries.
     pub secondary_connections: SecondaryConnections,
+    /// Service `-ro` leaves out a secondary whose data is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secondary_max_lag: Option<Duration>,
     /// When the operator promotes a replica without being asked.
     pub failover: Failover,
     /// How pods get the settings of a changed spec.
@@ -393,6 +396,12 @@ pub struct PodSettings {
 }
 
 impl PodSettings {
+    /// Seconds that a pod has to stop. By default, the checkpoint of a large buffer pool fits.
+    pub fn termination_grace_seconds(&self) -> u32 {
+        let seconds = self.pod.get("terminationGracePeriodSeconds").and_then(|it| it.as_u64());
+        seconds.and_then(|it| it.try_into().ok()).unwrap_or(1_800)
+    }
+
     /// The items of a list in [`Self::pod`].
     pub fn items(&self, field: &str) -> impl Iterator<Item = serde_json::Value> {
         self.pod.get(field).and_then(|it| it.as_array()).into_iter().flatten().cloned()

@@ -67,6 +67,41 @@ pub struct DatabaseStatus {
     pub import: Option<ImportStatus>,
 }
 
+/// Work of SQL Server that may take long.
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord,
+)]
+pub enum ServerActivity {
+    Recovery,
+    Seeding,
+    Reverting,
+    Rollback,
+    Sending,
+    Redo,
+    Backup,
+}
+
+/// How far some long work is.
+#[skip_serializing_none]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct ProgressStatus {
+    /// What SQL Server does. Sending and Redo are the queues of a copy that catches up.
+    pub activity: ServerActivity,
+    /// The replica with the copy, or the twin or stage that has it.
+    pub replica: String,
+    /// The database, if SQL Server names it.
+    pub database: Option<String>,
+    /// The percentage that is done.
+    pub percent: Option<i32>,
+    /// The bytes that are left.
+    pub remaining_bytes: Option<i64>,
+    /// When it ends at the rate of the last minute. Absent if what is left does not shrink.
+    pub estimated_end: Option<Time>,
+    /// For how long nothing has moved, if that is at least 30 seconds.
+    pub stalled_seconds: Option<i64>,
+}
+
 /// A second since 1970, as a status shows it. `None`: it is out of range.
 pub fn time(second: i64) -> Option<Time> {
     jiff::Timestamp::from_second(second).ok().map(Time)

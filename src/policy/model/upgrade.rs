@@ -204,6 +204,12 @@ pub struct DesiredUpgrade {
     pub read_only: Duration,
     /// How long running transactions may take to end before their sessions are killed.
     pub drain: Duration,
+    /// Production does not become read-only after this second since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_deadline: Option<i64>,
+    /// Production becomes read-only in spite of queues and long transactions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_immediate: bool,
     /// Logins that may connect to production's primary while it is read-only.
     pub allowed: BTreeSet<LoginName>,
     /// Steps that wait for the approval of a user.
@@ -309,6 +315,8 @@ impl DesiredUpgrade {
         Self {
             approved: now.approved.clone(),
             abort: now.abort,
+            start_deadline: now.start_deadline,
+            is_immediate: now.is_immediate,
             discards: now.discards,
             rehearsal: now.rehearsal,
             restarts_old_pods: now.restarts_old_pods,
@@ -334,6 +342,8 @@ impl DesiredUpgrade {
             manual: none(),
             approved: none(),
             abort: false,
+            start_deadline: None,
+            is_immediate: false,
             discards: false,
             allowed_differences: BTreeSet::new(),
             ..it.clone()

@@ -127,7 +127,10 @@ SELECT d.name, l.log_since_last_log_backup_mb AS unsaved, v.total_bytes, v.avail
                  OR EXISTS (SELECT 1 FROM sys.dm_hadr_physical_seeding_stats AS p WHERE p.end_time_utc IS NULL))) AS seedings,
        (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.is_source = 1 AND s.current_state = N'FAILED'
-            AND s.completion_time > DATEADD(day, -1, GETDATE())) AS failed_seedings,
+            AND s.completion_time > DATEADD(day, -1, GETDATE())
+            AND EXISTS (SELECT 1 FROM msdb.dbo.backupset AS b
+                        WHERE b.database_name = d.name AND b.type = 'L' AND b.backup_finish_date >= DATEADD(second, -1, s.start_time)
+                            AND s.completion_time BETWEEN b.backup_start_date AND DATEADD(second, 10, b.backup_finish_date))) AS failed_seedings,
        (SELECT MAX(c.name) FROM sys.dm_database_encryption_keys AS k JOIN sys.certificates AS c ON c.thumbprint = k.encryptor_thumbprint
         WHERE k.database_id = d.database_id) AS encryptor
 FROM sys.databases AS d
@@ -142,7 +145,7 @@ pub fn read_pressure(answer: &Answer) -> Result<BTreeMap<DatabaseName, Pressure>
             unsaved: row.amount("unsaved")?.saturating_mul(1 << 20),
             volume: row.amount("total_bytes")?,
             free: row.amount("available_bytes")?,
-            seeding_again: row.amount("seedings")? > 0 && row.amount("failed_seedings")? > 0,
+            seeding_again: row.amount("seedings")? > 0 && row.amount("failed_seedings")? >= 2,
             encryptor: row.text("encryptor")?,
             master_key: row.amount("is_master_key_encrypted_by_server")? == 1,
         };
@@ -181,15 +184,17 @@ pub fn read_session(answer: &Answer) -> Result<u64, String> {
 /// How far the statement of another session is.
 pub fn progress(session: u64) -> String {
     format!(
-        "SELECT q.percent_complete, q.wait_resource FROM sys.dm_exec_requests AS q WHERE \
-         q.session_id = {session};"
+        "SELECT q.percent_complete, q.reads + q.writes + q.cpu_time AS work, q.wait_resource FROM \
+         sys.dm_exec_requests AS q WHERE q.session_id = {session};"
     )
 }
 
-/// `None`: it waits for another backup of its database (Microsoft KB 2979636). Errors: the session
-/// runs nothing.
-pub fn read_progress(answer: &Answer) -> Result<Option<f64>, String> {
+/// The percentage, and a number that grows with any work: the percentage of a backup leaves out the
+/// log that it copies last. `None`: it waits for another backup of its database (Microsoft KB
+/// 2979636). Errors: the session runs nothing.
+pub fn read_progress(answer: &Answer) -> Result<Option<(f64, u64)>, String> {
     let row = row(answer, 0)?;
     let percent = row.word("percent_complete")?.parse().unwrap_or_default();
-    Ok((!row.word("wait_resource")?.contains("BULKOP_BACKUP")).then_some(percent))
+    let work = row.amount("work")?;
+    Ok((!row.word("wait_resource")?.contains("BULKOP_BACKUP")).then_some((percent, work)))
 }

@@ -10,10 +10,17 @@ use jiff::{civil::DateTime, tz::Offset};
 use tiberius::Row;
 
 /// Patterns for the names of transactions that change nothing that a client has written: Query
-/// Store, backups, ghost cleanup, automatic statistics, the growth of a file. Every other name
-/// counts as a client's.
-const OWN: [&str; 6] =
-    ["QDS %", "Backup:%", "GhostCleanupTask", "AutoCreateQPStats", "UpdateQPStats", "SetFileSize"];
+/// Store, backups, ghost cleanup, automatic statistics, the growth of a file, and the freeing of
+/// pages after a large rebuild. Every other name counts as a client's.
+const OWN: [&str; 7] = [
+    "QDS %",
+    "Backup:%",
+    "GhostCleanupTask",
+    "AutoCreateQPStats",
+    "UpdateQPStats",
+    "SetFileSize",
+    "DeferredAllocUnitDrop::Process",
+];
 
 /// Characters of a transaction's name that are reported.
 const MAX_NAME_LENGTH: usize = 33;

@@ -13,6 +13,7 @@ use crate::{
         catalog::readable,
         position::{END, FORK},
         probe::fence_batch,
+        space::LOG_SPACE,
         statement::{
             migration::refuse_too_new,
             name::LINK,
@@ -74,6 +75,7 @@ SELECT CAST(SERVERPROPERTY('ServerName') AS nvarchar(128)) AS server_name,
        CAST(SERVERPROPERTY('Edition') AS nvarchar(128)) AS edition,
        CAST(SERVERPROPERTY('EngineEdition') AS int) AS engine_edition,
        (SELECT CAST(c.value_in_use AS int) FROM sys.configurations AS c WHERE c.configuration_id = 16393) AS allows_contained,
+       (SELECT v.available_bytes FROM sys.dm_os_volume_stats(1, 1) AS v) AS free_bytes,
        i.ms_ticks - i.sqlserver_start_time_ms_ticks AS uptime
 FROM sys.dm_os_sys_info AS i;";
 
@@ -141,7 +143,7 @@ WHERE g.is_distributed = 1 OR g.name = {group};"
 /// milliseconds.
 const SEEDINGS: &str = "\
 SELECT g.name AS group_name, r.replica_server_name AS partner, CAST(s.is_source AS int) AS is_source, s.current_state,
-       s.failure_state_desc,
+       s.failure_state_desc, DATEDIFF(second, s.completion_time, GETDATE()) AS age,
        CASE WHEN DATEDIFF(day, s.start_time, s.completion_time) BETWEEN 0 AND 20
             THEN DATEDIFF(millisecond, s.start_time, s.completion_time) END AS took,
        (SELECT MIN(c.database_name) FROM sys.availability_databases_cluster AS c
@@ -172,15 +174,6 @@ LEFT JOIN sys.availability_replicas AS r ON r.replica_id = d.replica_id
 LEFT JOIN sys.availability_groups AS g ON g.group_id = r.group_id
 WHERE d.database_id > 4;")
 }
-
-/// File 2 is the log.
-const LOG_SPACE: &str = "\
-SELECT d.name, d.log_reuse_wait_desc, CAST(l.active_log_size_mb * 1048576 AS bigint) AS active_bytes,
-       CAST(l.total_log_size_mb * 1048576 AS bigint) AS file_bytes, v.available_bytes
-FROM sys.databases AS d
-CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
-CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
-WHERE d.database_id > 4 AND d.state = 0 AND d.log_reuse_wait_desc IN (N'AVAILABILITY_REPLICA', N'LOG_BACKUP');";
 
 /// Most sessions in one answer. With the longest possible names, they take three of the four MiB
 /// that an answer may have.

@@ -3,7 +3,7 @@
 use crate::{
     decide::distributed::{
         ClientSession, CopyFacts, Inside, LinkFacts, LinkMember, LinkProbe, LinkedDatabase,
-        LinkedGroup, LinkedReplica, LinkedServer, LogSpace, Mark, Marks, PartnerTrust, Seeding,
+        LinkedGroup, LinkedReplica, LinkedServer, Mark, Marks, PartnerTrust, Seeding,
     },
     model::{DatabaseName, GroupName, LoginName, Lsn, ReplicaName, Role, managed::LoginFacts},
     sql::{
@@ -11,6 +11,7 @@ use crate::{
         cells::Cells,
         facts::{read_fence, upper_hex},
         hex,
+        space::read_log_space,
         statement::name::LINK,
     },
 };
@@ -44,7 +45,7 @@ pub fn read(group: &GroupName, answer: &[Vec<Row>]) -> Result<LinkProbe, String>
     read_groups(&mut facts, group, groups)?;
     read_members(&mut facts, members)?;
     facts.databases = read_databases(databases)?;
-    read_log_space(&mut facts, log_space)?;
+    facts.log_space = read_log_space(log_space)?;
     read_copies(&mut facts, group, copies)?;
     facts.seedings = read_seedings(seedings, transfers)?;
     facts.sessions = read_sessions(sessions)?;
@@ -63,6 +64,7 @@ fn read_server(rows: &[Row]) -> Result<LinkedServer, String> {
         engine_edition: row.number("engine_edition")?.unwrap_or_default(),
         allows_contained: row.is_set("allows_contained")?,
         uptime: row.number("uptime")?,
+        free_bytes: row.number("free_bytes")?,
         certificate: None,
     })
 }
@@ -180,30 +182,11 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, LinkedDatabase>
             end: lsn(&row, "last_lsn")?,
             own: None,
             log_wait: row.text("log_reuse_wait_desc")?.unwrap_or_default(),
-            log_space: None,
             inside: None,
         };
         databases.insert(name, facts);
     }
     Ok(databases)
-}
-
-/// A size that SQL Server does not report is unknown, and no lack of room.
-fn read_log_space(facts: &mut LinkProbe, rows: &[Row]) -> Result<(), String> {
-    for row in rows.iter().map(Cells) {
-        let Some(name) = row.name::<DatabaseName>("name")? else { continue };
-        let Some(database) = facts.databases.get_mut(&name) else { continue };
-        let Some(active) = row.number("active_bytes")? else { continue };
-        let Some(on_volume) = row.number("available_bytes")? else { continue };
-        let in_file = row.number("file_bytes")?.map_or(0, |file| file.saturating_sub(active));
-        database.log_space = Some(LogSpace {
-            active,
-            room: in_file.max(0).saturating_add(on_volume),
-            waits_for_copy: row.text("log_reuse_wait_desc")?.as_deref()
-                == Some("AVAILABILITY_REPLICA"),
-        });
-    }
-    Ok(())
 }
 
 /// The progress of one database in one direction. `machine` is the other end: `tcp://host:port`, or
@@ -263,6 +246,7 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             source,
             state: row.text("current_state")?.unwrap_or_default(),
             took: row.number("took")?,
+            age: row.duration("age")?,
             bytes: transfer.and_then(|it| it.bytes),
             total: transfer.and_then(|it| it.total),
             found_copy: failure.as_ref().is_some_and(|why| why.contains("Already Exists")),

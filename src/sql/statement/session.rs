@@ -48,28 +48,15 @@ pub(in crate::sql) fn kill_login(login: &str) -> String {
     kill_all(&format!("s.original_login_name = {} AND s.is_user_process = 1", literal(login)))
 }
 
-/// Ends each session that is still the one that was observed. A session that has ended in the
-/// meantime (6106) is no error.
+/// Ends each session that is still the one that was observed. It is one query, because SQL Server
+/// would compile thousands of them for longer than a batch may take.
 pub(super) fn kill(sessions: &BTreeMap<i64, String>) -> Batch {
-    let foreign = foreign();
-    let kill = |(id, since): (&i64, &String)| {
-        format!(
-            "\
-BEGIN TRY
-    IF EXISTS (SELECT 1 FROM sys.dm_exec_sessions AS s
-               WHERE s.session_id = {id} AND {SINCE} = {} AND {foreign})
-        KILL {id};
-END TRY
-BEGIN CATCH
-    IF ERROR_NUMBER() <> 6106
-    BEGIN
-        THROW;
-    END;
-END CATCH;",
-            literal(since)
-        )
-    };
-    let lines: Vec<_> =
-        std::iter::once("SET NOCOUNT ON;".to_string()).chain(sessions.iter().map(kill)).collect();
-    Batch::new(RunAs::Admin, lines.join("\n"))
+    let seen = sessions.iter().map(|(id, since)| literal(&format!("{id} {since}")));
+    let seen: Vec<_> = std::iter::once(literal("")).chain(seen).collect();
+    let condition = format!(
+        "CAST(s.session_id AS nvarchar(10)) + N' ' + {SINCE} IN ({}) AND {}",
+        seen.join(", "),
+        foreign()
+    );
+    Batch::new(RunAs::Admin, format!("SET NOCOUNT ON;\n{}", kill_all(&condition))).within(30)
 }

@@ -44,6 +44,7 @@ pub(in crate::sql) fn group() -> Group {
             databases: [(database, vec!["db_datareader".into(), "db_datawriter".into()])].into(),
         }],
         secondary_connections: SecondaryConnections::All,
+        secondary_max_lag: None,
         backups: Default::default(),
         certificate_rotation: Some("2026-11".into()),
         failover: Failover {

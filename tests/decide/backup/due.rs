@@ -41,7 +41,13 @@ fn case(now: i64, change: Change) -> (Chain, Primary, BackupHistory) {
 }
 
 fn seeding(free: u64) -> Pressure {
-    Pressure { seeding_again: true, volume: 100, free, ..Pressure::default() }
+    Pressure {
+        seeding_again: true,
+        volume: 1_000,
+        free,
+        unsaved: 100 - free,
+        ..Pressure::default()
+    }
 }
 
 #[test]
@@ -61,7 +67,7 @@ fn the_log_is_backed_up_each_interval_passed_over_or_taken_at_once() {
         ("after a data backup", 300, |it| it.receipts.push(diff(290, 12, 100)), [take, take]),
         ("a second seeding", 4000, |it| it.database.pressure = seeding(31), [None, None]),
         ("for six hours", 21_800, |it| it.database.pressure = seeding(31), [None, take]),
-        ("and a full volume", 4000, |it| it.database.pressure = seeding(30), [None, take]),
+        ("and a log without room", 4000, |it| it.database.pressure = seeding(30), [None, take]),
     ];
     for (what, now, change, wanted) in table {
         let (chain, primary, database) = case(*now, *change);

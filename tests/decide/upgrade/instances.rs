@@ -77,6 +77,7 @@ impl World {
                 self.trusts(side, ordinal).remove(&key_of(partner));
             }
             LinkStep::StepDown { .. }
+            | LinkStep::SeedAgain { .. }
             | LinkStep::SetLinkAddresses { .. }
             | LinkStep::RequireTwin { .. }
             | LinkStep::JoinCopy { .. }

@@ -112,6 +112,8 @@ impl World {
             restoring: None,
         };
         let desired = DesiredUpgrade {
+            start_deadline: None,
+            is_immediate: false,
             extra_selector: Default::default(),
             allowed_differences: Default::default(),
             retry: None,

@@ -46,6 +46,7 @@ impl World {
                 started: instance.clock(instance.started),
                 ticks: Some(instance.started.as_millis() as i64),
                 backup_for: None,
+                has_long_request: false,
             },
             setup: Setup {
                 format: quorate_policy::model::format::Format::CURRENT,

@@ -229,6 +229,7 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
         }],
         logins: vec![],
         secondary_connections: model::SecondaryConnections::All,
+        secondary_max_lag: None,
         failover: Failover {
             mode: model::FailoverMode::Automatic,
             suspect_after: Duration::from_secs(3),

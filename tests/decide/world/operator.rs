@@ -91,6 +91,7 @@ impl World {
         let mut observation = Observation {
             spec_error: None,
             long_transaction: None,
+            progress: Default::default(),
             claims: Some(claims.collect()),
             created: None,
             hibernation: None,

@@ -34,6 +34,7 @@ impl Source {
         let disk = Disk::memory();
         let faults = Faults::default();
         faults.set(|it| it.collation_change_takes = seconds(0));
+        faults.set(|it| it.free_bytes = 1 << 50);
         let config = Config {
             server_name: host.to_uppercase(),
             version: version.into(),

@@ -1,13 +1,13 @@
 //! A stage or a twin holds production's log. It is given up before the log has no room, and not
 //! earlier. Each volume has 16 GiB free.
 
-use super::{GIB, MIB, back_up_log, give_data, write_log};
+use super::{GIB, MIB, back_up_log, give_data, warning, write_log};
 use crate::{
     stage::{Setup, Stage, budget, seconds, upgrade::SCRIPT},
     twins::regions::{Regions, has, record},
     upgrades::printed,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// An upgrade whose stage needs 100 s for its copy.
 async fn seeding(seed: u64) -> (Stage, Value) {
@@ -41,6 +41,18 @@ async fn an_upgrade_is_given_up_before_production_stops() {
         stage.pass(seconds(4)).await;
         let step = printed::status(&stage, &upgrade)["step"].clone();
         stage.check(round > 10 || step == "Seeding", &format!("{step} after {round} GiB"));
+    }
+    printed::says(&stage, &upgrade, "LogHeldBack").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_is_given_up_before_the_log_has_its_maximum_size() {
+    let (stage, upgrade) = seeding(11_008).await;
+    stage.host.faults().set(|it| it.max_log_bytes = GIB);
+    for _ in 0..14 {
+        write_log(&stage, 100 * MIB).await;
+        back_up_log(&stage).await;
+        stage.pass(seconds(4)).await;
     }
     printed::says(&stage, &upgrade, "LogHeldBack").await;
 }
@@ -80,4 +92,63 @@ async fn a_connected_twin_with_blocked_redo_does_not_stop_the_leader() {
     regions.follows(west).await;
     write_log(east, 4 * GIB).await;
     regions.nothing_is_lost(writers).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_asynchronous_replica_that_is_away_is_given_up_before_writes_stop_and_comes_back() {
+    budget(150_000);
+    let setup = Setup::new(11_005).spec(|spec| spec["asynchronous"] = json!({ "replicas": 1 }));
+    let stage = Stage::ready(setup).await;
+    stage.writes_rows(1).await;
+    stage.freeze("orders-a-0");
+    for round in 1..=20 {
+        write_log(&stage, GIB).await;
+        back_up_log(&stage).await;
+        stage.pass(seconds(8)).await;
+        stage.check(round > 12 || stage.events("LogHeldBack").is_empty(), "it is given up early");
+    }
+    assert!(stage.events("LogHeldBack")[0].contains("orders-a-0"));
+    stage.thaw("orders-a-0");
+    stage.writes_rows(2).await;
+    stage.becomes_ready_within(seconds(200)).await;
+    assert_eq!(stage.rows_of("orders-a-0").await, stage.rows_of("orders-0").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seeding_that_the_log_would_outgrow_is_named_before_it_begins() {
+    let stage = Stage::ready(Setup::new(11_006)).await;
+    give_data(&stage, 14 * GIB).await;
+    for _ in 0..4 {
+        write_log(&stage, GIB).await;
+        back_up_log(&stage).await;
+    }
+    stage.host.faults().set(|it| it.disk_rate = Some(100 * MIB));
+    stage.change(|spec| spec["synchronous"]["replicas"] = 4.into());
+    let says_so = |stage: &Stage| warning(stage, "SeedingLacksRoom").contains("To fix: ");
+    stage.until("the warning", seconds(10), says_so).await;
+    stage.change(|spec| spec["storage"]["size"] = "100Gi".into());
+    stage.until("it goes", seconds(40), |stage| !says_so(stage)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_twin_whose_volume_is_too_small_says_so_and_is_seeded_once_it_has_grown() {
+    budget(200_000);
+    let regions = Regions::empty(Setup::new(11_007), "Asynchronous");
+    let Regions { east, west, .. } = &regions;
+    east.change(|spec| spec["storage"]["size"] = "80Gi".into());
+    regions.start();
+    regions.introduce().await;
+    regions.follows(west).await;
+    let large = format!(
+        "CREATE DATABASE large; EXEC (N'USE large; EXEC sp_standin_load @data_bytes = {}')",
+        30 * GIB
+    );
+    super::on_primary(east, &large).await;
+    east.change(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "large" }]));
+    regions.until("it fails", 90, || has(east, "TwinFollows", "False", "SeedingFailed")).await;
+    regions
+        .until("why", 30, || west.message("TwinFollows").contains("raise spec.storage.size"))
+        .await;
+    west.change(|spec| spec["storage"]["size"] = "80Gi".into());
+    regions.follows(west).await;
 }

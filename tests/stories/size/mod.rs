@@ -1,11 +1,17 @@
 //! A large, busy server. Its data and log are only counted (tests/standin/README.md, "Give it size").
 
+mod backups;
+mod journeys;
 mod log_space;
 mod pauses;
+mod progress;
 mod recovery;
+mod reference;
+mod restarts;
+mod upgrades;
 
 use crate::stage::{Stage, clients::direct};
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub const MIB: u64 = 1 << 20;
 pub const GIB: u64 = 1 << 30;
@@ -34,4 +40,32 @@ async fn give_data(stage: &Stage, bytes: u64) {
 fn switch_over_at_once(stage: &Stage) {
     let spec = json!({ "availabilityGroup": "orders", "mode": "Planned", "immediate": true });
     stage.with(("quorate.dev/v1alpha1", "Failover"), ("shop", "now"), ("spec", spec));
+}
+
+/// The entry of `status.progress` for this activity and replica. Null: there is none.
+fn progress_of(stage: &Stage, activity: &str, replica: &str) -> Value {
+    let group = stage.group();
+    let mut all = group["status"]["progress"].as_array().into_iter().flatten();
+    all.find(|it| it["activity"] == activity && it["replica"] == replica)
+        .cloned()
+        .unwrap_or_default()
+}
+
+/// The message of a warning. Empty: the group does not have it.
+fn warning(stage: &Stage, reason: &str) -> String {
+    let group = stage.group();
+    let mut all = group["status"]["warnings"].as_array().into_iter().flatten();
+    let found = all.find(|it| it["reason"] == reason);
+    found.and_then(|it| it["message"].as_str()).unwrap_or_default().into()
+}
+
+/// The pods of a group that Service `-ro` selects.
+fn readable(stage: &Stage, group: &str) -> Vec<String> {
+    let mut pods = stage.of_group("pods", group);
+    pods.retain(|it| it["metadata"]["labels"]["quorate.dev/readable"] == "true");
+    pods.iter().map(|it| it["metadata"]["name"].as_str().unwrap().into()).collect()
+}
+
+fn was_killed_in_its_shutdown(stage: &Stage) -> bool {
+    stage.plane.history.text().contains("at the end of its grace period")
 }

@@ -60,6 +60,8 @@ async fn an_update_waits_for_redo_but_a_deleted_primary_hands_over() {
     stage.change(|spec| spec["resources"]["requests"]["cpu"] = "2".into());
     let waits = |stage: &Stage| stage.message("Ready").contains("to redo");
     stage.until("the switchover waits", seconds(300), waits).await;
+    stage.ask("move", "orders-1");
+    request_says(&stage, "to redo").await;
     assert_eq!(stage.primary(), "orders-0");
     stage.plane.api.remove("person", "pods", "shop", "orders-0", None);
     stage.routed_elsewhere("orders-0", seconds(15)).await;

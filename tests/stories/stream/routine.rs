@@ -168,7 +168,7 @@ async fn a_strangers_log_backup_is_named_and_bridged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn log_backups_wait_for_a_seeding_once_they_have_broken_one() {
+async fn log_backups_wait_for_a_seeding_once_they_have_broken_two() {
     let (shop, _pod) = Shop::protected().await;
     shop.switch(|it| {
         (it.log_backup_breaks_seeding, it.seeding_takes) = (true, Duration::from_secs(150))
@@ -190,16 +190,18 @@ async fn log_backups_wait_for_a_seeding_once_they_have_broken_one() {
         shop.count(MEMBERS[0], "sys.dm_hadr_automatic_seeding WHERE current_state = N'FAILED'")
             .await
     };
-    seed().await;
-    shop.write().await;
-    until("the seeding fails", async || (failures().await == 1).then_some(())).await;
+    for count in 1..=2 {
+        seed().await;
+        shop.write().await;
+        until("the seeding fails", async || (failures().await == count).then_some(())).await;
+    }
     seed().await;
     let moment = shop.write().await;
     assert!(
         shop.told(BackupFault::LogBackupLate).await.contains("seeding failed, so log backups wait")
     );
     shop.synchronized().await;
-    assert_eq!(failures().await, 1);
+    assert_eq!(failures().await, 2);
     shop.is_whole(&[moment]).await;
 }
 

@@ -10,4 +10,4 @@ mod logins;
 pub mod regions;
 mod reports;
 mod upgrades;
-mod versions;
+pub mod versions;

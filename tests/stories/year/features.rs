@@ -26,7 +26,10 @@ const FEATURES: &[Feature] = &[
     |spec| spec["serverObjects"]["settings"] = json!({ "max degree of parallelism": 2 }),
     |spec| spec["storage"]["log"] = json!({ "size": "1Gi" }),
     |spec| spec["asynchronous"] = json!({ "replicas": 1 }),
-    |spec| spec["readOnlyRouting"] = json!({}),
+    |spec| {
+        spec["readOnlyRouting"] = json!({});
+        spec["secondaryMaxLagSeconds"] = 300.into();
+    },
     |spec| {
         spec["services"] = json!({ "allowFrom": [{ "podSelector": {} }], "fullHostNames": true })
     },

@@ -25,10 +25,10 @@ pub fn between(
                 .push((Reason::DatabaseAdded, format!("{} was added to the group", database.name)));
         }
     }
-    let last = after.last_failover.as_ref().filter(|last| !last.steps.is_empty());
-    if let Some(last) =
-        last.filter(|last| before.last_failover.as_ref().is_none_or(|old| old.epoch != last.epoch))
-    {
+    let last =
+        after.last_failover.as_ref().filter(|last| !last.steps.is_empty() && !last.writes_blocked);
+    let reported = before.last_failover.as_ref().filter(|old| !old.writes_blocked);
+    if let Some(last) = last.filter(|last| reported.is_none_or(|old| old.epoch != last.epoch)) {
         let whole = last.seconds();
         let parts: Vec<_> =
             last.steps.iter().map(|step| format!("{} {:.1} s", step.name, step.seconds)).collect();

@@ -25,7 +25,7 @@ use crate::{
         maintain::{removed::id_of_copies, session_timeout},
         managed::spec_login,
         observation::Probe,
-        report::Report,
+        report::{Report, blocks_writes},
     },
     model::{
         DatabaseName,
@@ -126,6 +126,7 @@ pub fn status(
         version: report.version.clone(),
         replicas: report.replicas.clone(),
         databases: databases(observation, report, before),
+        progress: decide::progress::status(observation),
         logins: logins(observation),
         connection_secrets: observation.connection_secrets.iter().cloned().collect(),
         password_versions: password_versions(observation, before),
@@ -363,8 +364,27 @@ pub fn last_failover(
             .iter()
             .map(|(part, took)| FailoverStep { name: part.to_string(), seconds: seconds(*took) })
             .collect(),
+        writes_blocked: blocks_writes(observation) == Some(true),
         at: record.times.settled.and_then(|at| time(at.div_euclid(1_000))),
     }
+}
+
+/// `status.lastFailover` with its last phase, once clients can write.
+pub fn recovered(
+    observation: &Observation,
+    before: Before<'_>,
+) -> Option<(LastFailover, Duration)> {
+    let record = observation.record.as_ref()?;
+    let last = before?.last_failover.as_ref().filter(|last| last.writes_blocked)?;
+    if last.epoch != i64::try_from(record.epoch).ok() || blocks_writes(observation)? {
+        return None;
+    }
+    let began = record.times.suspected.or(record.times.opened)?;
+    let outage = observation.at.saturating_sub(began) as f64 / 1_000.0;
+    let took = Duration::try_from_secs_f64(outage - last.seconds()).unwrap_or_default();
+    let mut last = LastFailover { writes_blocked: false, ..last.clone() };
+    last.steps.push(FailoverStep { name: Part::Recovered.to_string(), seconds: seconds(took) });
+    Some((last, took))
 }
 
 /// Converts to seconds with three decimal places.

@@ -13,8 +13,9 @@ const IDLE_LOG_BACKUP_INTERVAL: SignedDuration = SignedDuration::from_hours(1);
 /// A week, less an hour: a nightly backup that begins a little earlier than a week ago is still the
 /// seventh.
 const FULL_BACKUP_INTERVAL: SignedDuration = SignedDuration::from_hours(7 * 24 - 1);
-/// Log backups wait for a seeding until the volume is so full, in percent, and at most for so long.
-const MAX_VOLUME_PERCENT_WHILE_SEEDING: u64 = 70;
+/// Log backups wait for a seeding until the log has used so much of its room, in percent, and at
+/// most for so long.
+const MAX_LOG_PERCENT_WHILE_SEEDING: u64 = 70;
 const SEEDING_WAIT_TIMEOUT: SignedDuration = SignedDuration::from_hours(6);
 /// Bytes for one file. It has at most 10,000 parts, and a part may have as little as 5 MB.
 const MAX_STRIPE_BYTES: u64 = 50_000_000_000;
@@ -67,7 +68,7 @@ pub struct Pressure {
     /// The size of the volume that the log is on.
     pub volume: u64,
     pub free: u64,
-    /// A copy is being seeded, and a seeding has failed within a day.
+    /// A copy is being seeded, and two seedings have failed within a day, each at a log backup.
     pub seeding_again: bool,
     /// The certificate of transparent data encryption.
     pub encryptor: Option<String>,
@@ -87,7 +88,9 @@ impl Pressure {
 
     /// Whether log backups wait, because one of them may have made the last seeding fail.
     pub fn waits_for_seeding(&self) -> bool {
-        self.seeding_again && self.percent() < MAX_VOLUME_PERCENT_WHILE_SEEDING
+        let room = self.unsaved.saturating_add(self.free);
+        self.seeding_again
+            && self.unsaved.saturating_mul(100) < room.saturating_mul(MAX_LOG_PERCENT_WHILE_SEEDING)
     }
 }
 

@@ -6,9 +6,9 @@
 //! one of the receiving group the *forwarder*. Only the global primary knows how far the receiving
 //! side is.
 
-use super::LogSpace;
 use crate::model::{
     DatabaseName, GroupName, LoginName, Lsn, Mode, ReplicaName, Role,
+    log_space::LogSpaces,
     managed::{FoundObjects, LoginFacts},
     position::Position,
     replica::SYNCHRONIZED,
@@ -34,6 +34,8 @@ pub struct LinkProbe {
     pub seedings: Vec<Seeding>,
     /// Its user databases, including those that are in no group.
     pub databases: BTreeMap<DatabaseName, LinkedDatabase>,
+    #[serde(default, skip_serializing_if = "LogSpaces::is_empty")]
+    pub log_space: LogSpaces,
     /// Sessions of clients other than the operator, by session number.
     pub sessions: BTreeMap<i64, ClientSession>,
     /// SQL logins that neither the operator nor SQL Server itself created, without their password
@@ -68,6 +70,9 @@ pub struct LinkedServer {
     pub allows_contained: bool,
     /// How long its process has been running, in milliseconds.
     pub uptime: Option<i64>,
+    /// Free bytes on the volume for data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_bytes: Option<i64>,
     /// Public certificate of its mirroring endpoint, DER, lower-case hex. `None`: it is not set up
     /// yet.
     pub certificate: Option<String>,
@@ -165,6 +170,9 @@ pub struct Seeding {
     pub total: Option<i64>,
     /// Milliseconds that it took. `None`: it has not ended.
     pub took: Option<i64>,
+    /// The time since it ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age: Option<Duration>,
     /// Why it failed, in the words of SQL Server.
     pub failure: Option<String>,
     /// It failed because the target has a database of that name.
@@ -196,9 +204,6 @@ pub struct LinkedDatabase {
     pub own: Option<CopyFacts>,
     /// `log_reuse_wait_desc`: `NOTHING`, `LOG_BACKUP`, `AVAILABILITY_REPLICA`, ..
     pub log_wait: String,
-    /// `None`: its log waits neither for a copy nor for a backup.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub log_space: Option<LogSpace>,
     /// Marks inside the database. `None`: the probe did not ask for them.
     pub inside: Option<Inside>,
 }

@@ -2,9 +2,9 @@
 //! set of steps that upgrades and twins both take.
 
 mod facts;
-mod log_space;
+mod held_log;
+mod seeding;
 mod step;
 
 pub use facts::*;
-pub use log_space::*;
 pub use step::*;

@@ -88,6 +88,9 @@ pub enum LinkStep {
     /// has its own definition, so both sides need this step. Refused unless the instance is primary
     /// of its group.
     SetLinkMode { link: GroupName, members: BTreeSet<GroupName>, mode: Mode },
+    /// Turn automatic seeding to the other side off and on, which repeats what has failed. Refused
+    /// unless the instance is primary of its group.
+    SeedAgain { link: GroupName, to: GroupName },
     /// `DROP AVAILABILITY GROUP` of a link, on one instance. Refused unless the roles are those
     /// that `as_what` describes.
     DropLink { link: GroupName, as_what: DropAs },
@@ -214,6 +217,7 @@ impl LinkStep {
             Self::SetLinkMode { mode, .. } => {
                 format!("making the distributed availability group {}", mode.keyword())
             }
+            Self::SeedAgain { to, .. } => format!("seeding {to} again"),
             Self::DropLink { link, .. } => format!("dropping distributed AG {link}"),
             Self::StepDown { .. } => "becoming the follower".into(),
             Self::SetLinkAddresses { .. } => "updating distributed AG addresses".into(),

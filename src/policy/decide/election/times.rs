@@ -27,6 +27,8 @@ pub enum Part {
     Settled,
     /// Until the Services led to it.
     Routed,
+    /// Until its databases were online and had their commit quorum, if that took longer.
+    Recovered,
 }
 
 impl Times {

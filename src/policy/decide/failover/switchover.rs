@@ -13,7 +13,7 @@ use crate::{
         pause::{self, OVERRIDE},
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
-    model::ReplicaName,
+    model::{ReplicaName, pause::PauseDelay},
 };
 use std::ops::ControlFlow::{self, Break, Continue};
 
@@ -43,7 +43,7 @@ fn replace_leaving_primary(view: &View<'_>) -> Option<Plan> {
     if !goes || tried || !view.record.is_settled() || !view.enough_answer() {
         return None;
     }
-    let target = successor(view)?;
+    let target = successor(view).filter(|target| delay(view, target).is_none())?;
     let why =
         if own.pod.deleting { "its pod is being deleted" } else { "it was removed from the spec" };
     let cause = Cause { planned: true, target: Some(target.clone()), ..Cause::default() };
@@ -219,6 +219,14 @@ fn target_of<'a>(view: &View<'a>, request: &'a Request) -> Option<&'a ReplicaNam
         .or_else(|| successor(view).filter(|_| candidates(view).any(lacks_login)))
 }
 
+/// Nothing is gained by waiting if clients can write nowhere now, or the primary is about to stop.
+fn delay(view: &View<'_>, target: &ReplicaName) -> Option<PauseDelay> {
+    let serves =
+        view.serving().is_some_and(|own| databases::offline(view).count() < own.databases.len());
+    let stops = view.replica(view.record.primary()).is_some_and(|it| it.pod.deleting);
+    pause::before_switchover(view, target).filter(|_| serves && !stops)
+}
+
 /// Why a request waits: clients could not log in afterwards, or would wait for long.
 fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
     let target = target_of(view, request);
@@ -231,11 +239,8 @@ fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
         );
         return Some((Reason::LoginMissing, message));
     }
-    // Nothing is gained by waiting if clients cannot write now.
-    let serves = view.primary_serves() && databases::offline(view).next().is_none();
     let target = target.or_else(|| successor(view))?;
-    let delay = pause::before_switchover(view, target)
-        .filter(|_| serves && !request.immediate && !request.forced)?;
+    let delay = delay(view, target).filter(|_| !request.immediate && !request.forced)?;
     let message = format!("not started, because writes would stop for long: {delay}. {OVERRIDE}");
     Some((Reason::PauseTooLong, message))
 }

@@ -288,8 +288,8 @@ pub fn not_online(view: &View<'_>) -> Option<String> {
     let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
     if recovering(view).count() == offline(view).count() {
         return Some(format!(
-            "on {} {others}, and opens once its log is redone. Let that end; the error log shows \
-             how far it is",
+            "on {} {others}, and opens once its log is redone. Let that end; status.progress \
+             shows how far it is",
             view.record.primary()
         ));
     }
@@ -433,6 +433,7 @@ pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
     let waits = |name: &ReplicaName| {
         view.mode_of(name) == Mode::Synchronous
+            && view.observation.progress.since_advance(name) >= INCOMPLETE_COPY_TIMEOUT
             && view
                 .replica(name)
                 .is_some_and(|replica| replica.incomplete_for >= INCOMPLETE_COPY_TIMEOUT)

@@ -3,7 +3,7 @@
 
 use super::{databases, rejoin};
 use crate::{
-    decide::{Election, Plan, Reason, Step, diagnose::View, twin, versions},
+    decide::{Election, Plan, Reason, Step, diagnose::View, progress, twin, versions},
     model::{
         Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
@@ -80,6 +80,7 @@ fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
         && view.is_following(name)
         && !view.is_leaving(name)
         && !is_newer(view, name)
+        && !progress::is_too_stale(view, name)
         && !versions::is_replaced(view.observation)
         && !group.databases.is_empty()
         && synchronized

@@ -1,7 +1,7 @@
 //! Keeps the members of the group and their modes as the spec asks for them. Each change is one
 //! statement on the primary.
 
-use super::{commit_quorum, databases, housekeeping, requirements, setup};
+use super::{commit_quorum, databases, held_log, housekeeping, requirements, setup};
 use crate::{
     decide::{
         Election, Step,
@@ -89,15 +89,16 @@ pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
 pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
     let mut steps: Vec<_> = connections(view, own).collect();
-    // An upgrade counts the replicas, trusts their certificates and fences them. Therefore none is
-    // added or removed while it runs.
-    if view.observation.upgrade.is_some() {
-        return steps;
-    }
+    // An upgrade counts the replicas, trusts their certificates and fences them. Therefore no new one
+    // is added, and none is removed, while it runs.
+    let has_upgrade = view.observation.upgrade.is_some();
     let primary = view.record.primary();
     let fit = requirements::unmet(view.observation).is_none();
     for (name, mode) in &view.observation.group.replicas {
-        if fit && !own.members.contains_key(name) && setup::ready(view.observation, name) {
+        let may_join = fit
+            && !held_log::keeps_out(view, *mode)
+            && (!has_upgrade || held_log::was_given_up(view, name));
+        if may_join && !own.members.contains_key(name) && setup::ready(view.observation, name) {
             if mode.votes() {
                 record.count(name);
             }
@@ -107,6 +108,9 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
                 mode: *mode,
             });
         }
+    }
+    if has_upgrade {
+        return steps;
     }
     let lowered = own.commit_quorum <= commit_quorum::wanted(view);
     for name in own.members.keys().filter(|name| may_stop_voting(view, own, name)) {
@@ -132,6 +136,9 @@ pub fn difference(view: &View<'_>) -> Option<String> {
     let comes =
         wanted.keys().filter(|name| !own.members.contains_key(*name)).map(|name| {
             match view.error_of(name) {
+                _ if held_log::keeps_out(view, view.mode_of(name)) => {
+                    format!("{name} joins once a log backup has freed the primary's log")
+                }
                 None => format!("{name} has yet to join"),
                 Some(trouble) => format!("{name} has yet to join ({trouble})"),
             }
@@ -140,7 +147,12 @@ pub fn difference(view: &View<'_>) -> Option<String> {
         .members
         .keys()
         .filter(|name| !wanted.contains_key(*name))
-        .map(|name| format!("{name} has yet to leave"));
+        .map(|name| match name == view.record.primary() {
+            true => format!(
+                "{name} has yet to leave, after a switchover that waits for redo and long transactions"
+            ),
+            false => format!("{name} has yet to leave"),
+        });
     Some(list(comes.chain(goes))? + &view.postponed())
 }
 

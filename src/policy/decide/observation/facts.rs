@@ -72,6 +72,9 @@ pub struct Server {
     pub ticks: Option<i64>,
     /// How long the oldest full backup that runs now has been running. `None`: none runs.
     pub backup_for: Option<Duration>,
+    /// Whether a request reports a percentage, as backups, recoveries and rollbacks do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_long_request: bool,
 }
 
 /// How far the operator has set an instance up.

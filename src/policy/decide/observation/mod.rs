@@ -8,6 +8,7 @@ mod claim;
 mod facts;
 pub mod managed;
 mod pod;
+pub mod progress;
 mod replica;
 pub mod twin;
 pub mod upgrade;
@@ -173,7 +174,9 @@ pub struct Observation {
     pub spec_error: Option<String>,
     /// What the primary's transactions mean for a switchover. They are read only while one is due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub long_transaction: Option<super::pause::PauseDelay>,
+    pub long_transaction: Option<crate::model::pause::PauseDelay>,
+    #[serde(default, skip_serializing_if = "progress::ProgressFacts::is_empty")]
+    pub progress: progress::ProgressFacts,
     /// The public certificates of the instances, as stored in the Secret `<name>-certificates`
     /// (DER, lower-case hex).
     pub certificates: BTreeMap<ReplicaName, String>,
@@ -398,6 +401,7 @@ impl Observation {
             postponed: false,
             spec_error: None,
             long_transaction: None,
+            progress: Default::default(),
             certificates: BTreeMap::new(),
         }
     }

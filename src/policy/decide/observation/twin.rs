@@ -128,6 +128,8 @@ pub struct Heartbeat {
     pub positions: Vec<Position>,
     /// Since when the group cannot have lost a commit, in milliseconds since 1970.
     pub unbroken_since: Option<i64>,
+    /// The size of its data files.
+    pub data_bytes: Option<i64>,
     /// The barrier that each database shows.
     pub barriers: BTreeMap<DatabaseName, String>,
     /// The number of the link that is defined there.

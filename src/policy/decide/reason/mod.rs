@@ -515,8 +515,21 @@ reasons! {
         "A volume is larger than `size`, and than `maxSize` if there is one.",
         "Nothing: volumes cannot shrink.",
         "Raise one of them, so that a rebuilt replica gets as much.";
+    RedoBlocked: Warning [],
+        "A secondary, twin or stage has redone nothing of its queue for more than a minute.",
+        "With `secondaryMaxLagSeconds`, keeps new readers away from such a secondary.",
+        "End the query that blocks redo there.";
+    SeedingLacksRoom: Warning [],
+        "At the average rate of the log and that of a seeding, the log runs out of room before the \
+         seeding ends. Until the seeding has a rate, 1 Gbit/s is assumed.",
+        "Seeds all the same.",
+        "Enlarge the log's volume, or seed while less is written.";
+    LogHeldBack: Warning [],
+        "Log retained for an asynchronous replica used 85 % of the room that the log has.",
+        "Removes the replica, and adds it again once a log backup has freed the log.",
+        "Bring the replica back. If condition `Ready` then names its old copies, drop them.";
     LogNotTruncated: Warning [],
-        "A log takes over a tenth of its volume, and waits for a late backup, a replica or a \
+        "A log takes over a tenth of its volume, and waits for a backup, a replica or a \
          transaction. Checked with `maxSize`, or if a volume is 80% full.",
         "Expands the volume, if `maxSize` allows it. It never discards log.",
         "Fix the cause in the message.";

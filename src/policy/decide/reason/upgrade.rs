@@ -39,6 +39,10 @@ super::reasons! {
         "Production's databases are seeding to the stage.",
         "Waits; production serves as before.",
         "Wait. Large databases take time.";
+    SeedingFailed: Warning [],
+        "Seeding a database to the stage has failed.",
+        "Repeats it after a minute, then with pauses of up to an hour; production serves as before.",
+        "Check the error log and the free space of the stage's primary.";
     LogHeldBack: Warning [],
         "Log retained for the stage used 85 % of the room that production's log has.",
         "Drops the distributed AG before the log volume fills; production serves as before.",
@@ -77,9 +81,13 @@ super::reasons! {
         "Keeps everything ready.",
         "Add the named value to `spec.approved`.";
     NotReady: Note [],
-        "The stage lags too much to make production read-only, or a long transaction is open.",
+        "A copy lags too much to make production read-only, or a long transaction is open.",
         "Waits.",
-        "Nothing, or end the named session.";
+        "Nothing, or end the named session. `readOnly.immediate` accepts a longer read-only time.";
+    StartDeadlinePassed: Warning [],
+        "`readOnly.startDeadline` has passed before production became read-only.",
+        "Keeps the stage up to date; production serves as before.",
+        "Set a later deadline, or remove it.";
     Starting: Note [],
         "Production is about to become read-only.",
         "Starts the script pod, notifies the other region, and closes the stage to clients.";

@@ -293,6 +293,12 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()))
 }
 
+/// Whether a new primary refuses writes as yet. `None`: it does not answer.
+pub fn blocks_writes(observation: &Observation) -> Option<bool> {
+    let view = View::of(observation).filter(View::primary_serves)?;
+    Some(databases::offline(&view).next().is_some() || below_commit_quorum(&view).is_some())
+}
+
 fn below_commit_quorum(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
     let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());

@@ -8,9 +8,10 @@ use crate::{
         diagnose::{View, list, utc},
         distributed::RUNNER,
         growth,
-        maintain::{migration, removed, routing},
+        maintain::{held_log, migration, removed, routing},
         managed::{self, spec_login},
         observation::Failing,
+        progress,
         rollout::{configuration, sidecars},
         twin,
     },
@@ -90,6 +91,8 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warn(Reason::DatabaseNotInGroup, removed::unprotected(view));
     warn(Reason::DelayedDurability, delayed_durability(view));
     warn(Reason::VolumeNearlyFull, nearly_full(view));
+    warn(Reason::RedoBlocked, progress::blocked_redo(view.observation));
+    warn(Reason::SeedingLacksRoom, held_log::lacks_room(view));
     warn(Reason::VolumePending, view.observation.pending_volume.clone());
     warn(Reason::LogBackupOverdue, overdue(view));
     warn(Reason::HistoryNotTrimmed, untrimmed(view));

@@ -26,9 +26,11 @@ pub const POD_START_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 pub const FIRST_ANSWER_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// How long these scripts may take: as long as Kubernetes lets the container start.
 const UPGRADE_SCRIPT_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// How long a replica that answers may take until it follows the primary and is synchronized. A pod
-/// may wait as long for its node, if a node takes no pods.
+/// How long a replica that answers may go without progress until it is synchronized. A pod may wait
+/// as long for its node, if a node takes no pods.
 const SYNCHRONIZATION_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// An instance that does not answer will hardly shut down.
+const SILENT_POD_GRACE_SECONDS: u32 = 120;
 
 /// The pods that the present spec would make differently, in the order in which they restart. A
 /// replica that gets no data from a newer primary comes first. Then come replicas that do not vote,
@@ -50,6 +52,14 @@ pub fn outdated(view: &View<'_>) -> Vec<ReplicaName> {
     };
     old.sort_by_key(|(name, mode)| (place(name), rank(*mode), Reverse(name.ordinal())));
     old.into_iter().map(|(name, _)| name.clone()).collect()
+}
+
+/// The seconds that a pod gets when Quorate deletes it. Those of the spec also hold for a pod that
+/// was made with fewer.
+pub fn grace_seconds(observation: &Observation, name: &ReplicaName) -> Option<u32> {
+    let replica = observation.replicas.get(name)?;
+    let seconds = observation.group.pods.by_mode.get(&replica.mode)?.termination_grace_seconds();
+    Some(if replica.facts().is_some() { seconds } else { seconds.min(SILENT_POD_GRACE_SECONDS) })
 }
 
 /// Whether an update has failed with the settings that the spec still asks for.
@@ -78,7 +88,9 @@ pub fn failed(view: &View<'_>, old: &[ReplicaName]) -> Vec<FailedPod> {
     let failed = here.filter(|(name, _)| is_behind(view, name)).filter_map(|(name, replica)| {
         let is_too_old =
             databases::is_too_old(view, name).then_some("has an older version than the primary");
-        let Some(what) = is_too_old.or_else(|| failure(replica)) else {
+        let Some(what) =
+            is_too_old.or_else(|| failure(replica, view.observation.progress.since_advance(name)))
+        else {
             return known.filter(|failed| failed.name == *name).cloned();
         };
         let why = view
@@ -95,9 +107,9 @@ pub fn is_behind(view: &View<'_>, name: &ReplicaName) -> bool {
 }
 
 /// What went wrong with a pod that has restarted for an update. `None`: it may still come back.
-fn failure(replica: &Replica) -> Option<&'static str> {
+fn failure(replica: &Replica, since_advance: Duration) -> Option<&'static str> {
     let pod = &replica.pod;
-    let behind = replica.rejoining_for.max(replica.incomplete_for);
+    let behind = replica.rejoining_for.max(replica.incomplete_for).min(since_advance);
     let starts = if pod.waits_for_node { SYNCHRONIZATION_TIMEOUT } else { POD_START_TIMEOUT };
     let answers =
         if replica.is_in_upgrade() { UPGRADE_SCRIPT_TIMEOUT } else { FIRST_ANSWER_TIMEOUT };

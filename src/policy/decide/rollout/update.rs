@@ -24,6 +24,7 @@ use crate::{
     },
     model::{
         FailoverMode, ReplicaName,
+        status::ServerActivity,
         update::UpdateMode,
         version::{major, parts},
     },
@@ -39,8 +40,8 @@ pub const NEXT_RESTART_DELAY: Duration = NEW_PRIMARY_GRACE_PERIOD;
 /// How long the group has to be in order before the primary hands over once more, after a
 /// switchover that brought the role back.
 const SWITCHOVER_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
-/// A full backup that runs for longer does not hold up a switchover any more.
-const FULL_BACKUP_WAIT_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
+/// A full backup that has made no progress for so long does not hold up a switchover any more.
+const BACKUP_STALL_TIMEOUT: Duration = Duration::from_mins(10);
 const RELEASE: &str = "new pods still get the previous settings. To roll out new settings, change \
                        the value of spec.update.restart";
 const CROWDED: &str =
@@ -375,8 +376,10 @@ fn hand_over(
             "the group has been healthy for {minutes} minutes, because the last switchover failed"
         ))
     } else {
+        let read = view.observation.progress.of(ServerActivity::Backup, primary);
+        let stalled_for = read.map(|it| it.stalled_for).min().unwrap_or_default();
         backup
-            .filter(|runs| *runs < FULL_BACKUP_WAIT_TIMEOUT)
+            .filter(|_| stalled_for < BACKUP_STALL_TIMEOUT)
             .map(|_| "its full backup has finished".into())
     };
     if let Some(first) = first {

@@ -9,7 +9,7 @@ use crate::{
         diagnose::View,
         failover::unhealthy,
         maintain::{
-            commit_quorum, databases, fence,
+            commit_quorum, databases, fence, held_log,
             housekeeping::{self, is_stored, store_settled},
             membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
         },
@@ -35,6 +35,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, followers),
     (Runs::Always, health),
     (Runs::WithSpec, members),
+    (Runs::WithSpec, |view, _| PartPlan::work(held_log::give_up(view).into_iter().flatten())),
     (Runs::WithSpec, commit_quorum::plan),
     (Runs::WithSpec, restored_databases),
     (Runs::WithSpec, |view, _| PartPlan::work(session_timeout::steps(view))),

@@ -44,12 +44,25 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
         Some((Reason::Seeding, format!("{database} is being seeded to {name}")))
     } else if let Some(database) = recovering_copy(view, name) {
         Some((Reason::NotSynchronizing, format!("{name} waits for the recovery of {database}")))
+    } else if let Some(database) = reverting_copy(view, name) {
+        let message = format!(
+            "{name} undoes changes of {database} that the primary does not have. Let that end; \
+             status.progress shows how far it is"
+        );
+        Some((Reason::NotSynchronizing, message))
     } else if databases::is_incomplete(view, name) {
         Some((Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
     } else {
         let message = "has a replaced or restored volume, which the record has not accepted yet";
         view.has_gone_back(name).then(|| (Reason::Rejoining, format!("{name} {message}")))
     }
+}
+
+fn reverting_copy<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a DatabaseName> {
+    let mut copies = view.member(name)?.databases.iter();
+    copies
+        .find(|(_, copy)| copy.local.as_deref() == Some("REVERTING"))
+        .map(|(database, _)| database)
 }
 
 /// A database that recovers on this replica, or on the primary.

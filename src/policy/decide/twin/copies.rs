@@ -24,6 +24,7 @@ use crate::{
         DatabaseName,
         backup::{BackupReport, JobOutcome, Restore, RestorePhase, Source},
         backup_spec::JobKind,
+        status::ServerActivity,
         twin::TwinState,
     },
 };
@@ -150,6 +151,13 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
     }))
 }
 
+/// Says that an empty follower has no room for the leader's databases.
+pub fn lack_room(pair: &Pair<'_>) -> Option<String> {
+    let bytes = pair.twin_is(TwinState::Leading)?.data_bytes?;
+    let why = pair.own()?.facts.lacks_room_for(bytes)?;
+    Some(format!("{why}. To fix: raise spec.storage.size"))
+}
+
 /// Whether the restore Job has just succeeded, so that the copies probably have the leader's newest
 /// log backup.
 fn is_restore_recent(pair: &Pair<'_>) -> bool {
@@ -225,9 +233,12 @@ pub fn waiting(observation: &Observation) -> Option<String> {
         .filter(|copy| copy.state == "REVERTING")
         .map(|it| (it.hardened, it.redo_queue))
         .collect();
+    let undo = observation.progress.running.iter();
+    let undo = undo.filter(|it| it.subject.activity == ServerActivity::Reverting);
+    let undo: Vec<_> = undo.map(|it| it.remaining_bytes).collect();
     let outside = blocks_seeding(&pair);
     (!reverting.is_empty() || !outside.is_empty())
-        .then(|| format!("{} {reverting:?} {outside:?}", pair.record.link))
+        .then(|| format!("{} {reverting:?} {undo:?} {outside:?}", pair.record.link))
 }
 
 /// The status message for a follower whose database copies have made no progress for

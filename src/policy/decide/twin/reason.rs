@@ -40,6 +40,10 @@ reasons! {
         "Does not fail over. The leader retains log for the follower.",
         "Open port 5022 in both directions. If the leader is lost, see `status.twin.evidence` and \
          force the follower.";
+    SeedingFailed: Warning [],
+        "Seeding a database to the follower has failed.",
+        "Repeats it after a minute, then with pauses of up to an hour.",
+        "Check the error log and the free space of the follower's primary.";
     LogHeldBack: Warning [],
         "Log retained for the follower used 85 % of the room that the leader's log has.",
         "Drops the distributed AG. A returning follower is reseeded, or with `restoreFrom` \

@@ -10,12 +10,12 @@ use crate::{
     decide::{
         self, Observation,
         diagnose::{View, utc},
-        distributed::MAX_LOG_SPACE_PERCENT,
         observation::twin::Given,
         twin,
     },
     model::{
         DatabaseName,
+        log_space::MAX_LOG_SPACE_PERCENT,
         twin::{CommitMode, TwinRecord, TwinState},
     },
 };
@@ -62,7 +62,7 @@ pub fn report(observation: &Observation) -> Option<TwinReport> {
         reason == Reason::TwinUnread && pair.is_some_and(|pair| pair.is_connected());
     let queues = pair.and_then(|pair| pair.own().zip(pair.link())).into_iter().flat_map(
         |(own, (_, link))| {
-            let held = |name| own.facts.held_bytes(name);
+            let held = |name| own.facts.log_space.held_bytes(name);
             link.databases.iter().map(move |(name, copy)| {
                 (name.clone(), (copy.send_queue.saturating_mul(1_024), held(name)))
             })
@@ -101,7 +101,8 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Strin
     if pair.own().is_none() {
         return (Reason::NoPrimary, format!("{own} has no reachable primary"));
     }
-    if let Some(why) = super::objects::missing_certificate(pair) {
+    if let Some(why) = super::objects::missing_certificate(pair).or_else(|| copies::lack_room(pair))
+    {
         return (Reason::Refused, why);
     }
     if let Some(why) = why_kept(pair) {
@@ -295,7 +296,15 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
                 );
             }
             Some(copy) if copy.follows() => {}
-            _ => return (Reason::Copying, format!("copying {name} to {follower}")),
+            _ => {
+                let failure =
+                    pair.own().zip(pair.link()).and_then(|(own, (link, _))| match pair.leads() {
+                        true => own.facts.seeding_failure(link, follower),
+                        false => own.facts.failed_arrival(link, name, follower),
+                    });
+                let copying = (Reason::Copying, format!("copying {name} to {follower}"));
+                return failure.map_or(copying, |why| (Reason::SeedingFailed, why));
+            }
         }
     }
     if let Some((name, _)) =

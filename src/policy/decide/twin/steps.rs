@@ -130,6 +130,7 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
             .filter(|it| trusts_all(observation, &it.row))
             .map(|it| certificates(&it.row)),
         allows_contained: own.facts.server.allows_contained,
+        data_bytes: Some(own.facts.data_bytes()),
         snapshots: objects::snapshots(&pair),
         stored_snapshots: objects::stored_snapshots(&pair),
         encryptors: objects::encryptors(&pair),
@@ -335,6 +336,7 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
             } else {
                 steps.extend(set_mode(pair));
             }
+            steps.extend(instance.facts.seed_again(link, &record.twin).map(TwinStep::Shared));
             for database in copies::joining(pair) {
                 steps.push(change(LinkStep::JoinCopy {
                     link: link.clone(),
@@ -409,7 +411,7 @@ fn create_or_join(pair: &Pair<'_>) -> Option<LinkStep> {
     }
     if pair.record.state == TwinState::Leading {
         // A new link would hold the log for which the last one was dropped.
-        let is_full = pair.own()?.facts.nearly_full_logs().next().is_some();
+        let is_full = pair.own()?.facts.log_space.is_nearly_full();
         let may_link =
             pair.twin_is(TwinState::Following).is_some() && !(pair.record.freed_log && is_full);
         return may_link.then_some(LinkStep::CreateLink { link, members });

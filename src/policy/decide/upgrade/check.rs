@@ -56,6 +56,7 @@ checks! {
                       fenced too.";
     DatabasesInSpec: "The stage lists no databases, or has `spec.stageOf` and lists all of \
         production's.";
+    StageTooSmall: "Each replica of the stage has room for production's data files.";
     DatabaseInTheWay: "The stage has no databases on its instances.";
     LoginDiffers: "Logins on both sides have the same SID, which database users are mapped to, and \
         the same password Secret. With `spec.traffic.database`, `sa` has the same password.";

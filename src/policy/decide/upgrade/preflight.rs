@@ -325,6 +325,12 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
     }
     problems.extend(other_version(production, copy, field));
     problems.extend(other_logins(production, copy));
+    let bytes = production.primary_facts().map_or(0, LinkProbe::data_bytes);
+    if let Some(why) = copy.answering().find_map(|(_, facts)| facts.lacks_room_for(bytes)) {
+        problems.push(
+            Check::StageTooSmall.says(format_args!("{field}: {why}; raise its spec.storage.size")),
+        );
+    }
     let restores = if copy.objects.stage_of.is_some() && copy.recoverable.is_some() {
         "; if the stage has restored that from backups, use a stage of another name"
     } else {

@@ -14,13 +14,13 @@ use super::{
 };
 use crate::{
     decide::{
-        diagnose::list,
-        distributed::{CopyFacts, MAX_LOG_SPACE_PERCENT, Seeding, side},
+        diagnose::{list, utc},
+        distributed::{CopyFacts, Seeding, side},
         pause,
     },
     model::{
-        DatabaseName, FenceState, GroupName, ReplicaName, Slot, stage_fence::StageState,
-        upgrade::Approval,
+        DatabaseName, FenceState, GroupName, ReplicaName, Slot, log_space::MAX_LOG_SPACE_PERCENT,
+        pause::PauseDelay, stage_fence::StageState, upgrade::Approval,
     },
 };
 
@@ -132,6 +132,9 @@ pub fn seed(view: &UpgradeView<'_>) -> Plan {
     if let Some(plan) = held_back(view) {
         return plan;
     }
+    if let Some(plan) = seed_again(view) {
+        return plan;
+    }
     if let Some(what) = behind(view) {
         return view.wait(Reason::Seeding, what);
     }
@@ -141,6 +144,15 @@ pub fn seed(view: &UpgradeView<'_>) -> Plan {
         UpgradeStep::EndpointsOffline
     };
     view.next(next, Reason::Seeding, "every database replicates to every stage replica")
+}
+
+/// `None`: no seeding has failed.
+fn seed_again(view: &UpgradeView<'_>) -> Option<Plan> {
+    let (primary, facts) = view.production.primary()?;
+    let why = facts.seeding_failure(&view.link(), &view.stage.name)?;
+    let again = facts.seed_again(&view.link(), &view.stage.name);
+    let again = again.map(|step| sql(view.production, primary, step));
+    Some(view.wait(Reason::SeedingFailed, why).wave(again))
 }
 
 fn is_held_by_rehearsal(view: &UpgradeView<'_>) -> bool {
@@ -225,6 +237,9 @@ fn progress(sender: &LinkProbe, database: &DatabaseName) -> String {
 
 /// Routes the Services of `spec.traffic` to production, and waits until the new version has pods.
 pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
+    if let Some(plan) = held_back(view) {
+        return plan;
+    }
     let production = view.observation.production.endpoint.as_ref();
     if let Some(missing) = production.filter(|endpoint| endpoint.target().is_none()) {
         return view.wait(
@@ -289,6 +304,15 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     }
     if let Some(plan) = route_to_production(view) {
         return plan;
+    }
+    let deadline = view.observation.desired.start_deadline;
+    if let Some(deadline) = deadline.filter(|second| *second <= view.observation.at / 1_000) {
+        let message = format!(
+            "the upgrade did not start by {}, and production serves as before. To fix: set a later \
+             spec.readOnly.startDeadline, or remove it",
+            utc(deadline)
+        );
+        return view.wait(Reason::StartDeadlinePassed, message).wave(started);
     }
     if let Some(why) = late(view) {
         return view.wait(Reason::NotReady, why);
@@ -384,12 +408,24 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
     if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
         return Some(what);
     }
+    let delay = pause_delay(view).filter(|_| !view.observation.desired.is_immediate)?;
+    Some(delay.to_string())
+}
+
+/// The links are the one to the stage, and those to the twins of both groups.
+fn pause_delay(view: &UpgradeView<'_>) -> Option<PauseDelay> {
     let (primary, own) = view.production.primary()?;
     let sessions = sessions::foreign(view, view.production);
-    let link = &own.links.get(&view.link())?.databases;
-    let delay = pause::long_transaction(primary, sessions)
-        .or_else(|| pause::queues("the stage", link))
+    let of_links = |group: &Participant| {
+        let mut links = group.primary_facts()?.links.values();
+        links.find_map(|link| {
+            let other = link.members.keys().find(|name| **name != group.name)?;
+            pause::queues(other, &link.databases)
+        })
+    };
+    pause::long_transaction(primary, sessions)
+        .or_else(|| of_links(view.production))
+        .or_else(|| of_links(view.stage))
         .or_else(|| pause::queues_of_secondaries(own))
-        .or_else(|| pause::queues_of_secondaries(view.stage.primary_facts()?));
-    delay.map(|delay| delay.to_string())
+        .or_else(|| pause::queues_of_secondaries(view.stage.primary_facts()?))
 }

@@ -108,6 +108,8 @@ pub struct Measured {
     pub transaction: Option<i64>,
     /// Milliseconds until the other region had answered. `None`: there is none.
     pub round_trip: Option<i64>,
+    /// Bytes a second at which that region was seeded. `None`: not known.
+    pub twin_rate: Option<i64>,
 }
 
 /// A hash of what a rehearsal tries. Time limits are not in it: they change no measurement.
@@ -145,6 +147,11 @@ impl Measured {
         self.rate.filter(|rate| *rate > 0).map_or(0, |rate| seconds(bytes, rate))
     }
 
+    /// Seconds that the script's log takes to the other region, for which the switch waits.
+    fn sending_to_twin(&self) -> i64 {
+        self.twin_rate.filter(|rate| *rate > 0).map_or(0, |rate| self.log_bytes / rate)
+    }
+
     /// Seconds of the script in the real run. Alone, the lent replica did not wait for secondaries.
     fn script_seconds(&self) -> i64 {
         seconds(self.script, 1_000).max(self.sending(self.log_bytes))
@@ -163,7 +170,8 @@ impl Measured {
             ),
             ("terminate", TERMINATE_STEP_SECONDS),
             ("script", self.script_seconds()),
-            ("verify", seconds(self.verify, 1_000) + round_trip),
+            // The script may write most of its log at its end.
+            ("verify", seconds(self.verify, 1_000).max(self.sending_to_twin()) + round_trip),
             ("switch", SWITCH_STEP_SECONDS + round_trip),
         ]
     }
@@ -172,13 +180,13 @@ impl Measured {
     /// synchronizing and switching each take about as long as closing a fence did.
     pub fn expected(&self, desired: &DesiredUpgrade) -> i64 {
         let fence = self.fence.unwrap_or(1_000);
+        let script = (self.script - JOB_OVERHEAD_MS)
+            .max(self.sending(self.log_bytes).saturating_sub(1).saturating_mul(1_000));
         let parts = [
             self.transaction.unwrap_or(0).min(desired.drain.as_millis() as i64),
             fence.saturating_add(self.round_trip.unwrap_or(0)).saturating_mul(3),
             self.sending(self.lag_bytes).saturating_add(PROMOTION_SECONDS).saturating_mul(1_000),
-            (self.script - JOB_OVERHEAD_MS)
-                .max(self.sending(self.log_bytes).saturating_sub(1).saturating_mul(1_000)),
-            self.verify,
+            script.saturating_add(self.verify).max(self.sending_to_twin().saturating_mul(1_000)),
         ];
         seconds(parts.into_iter().fold(0, i64::saturating_add), 1_000).min(self.predicted(desired))
     }
@@ -197,8 +205,15 @@ impl Measured {
         let predicted = self.predicted(desired);
         let allowed = desired.read_only.as_secs();
         let expected = self.expected(desired);
+        let unknown = match self.round_trip.is_some() && self.twin_rate.is_none() {
+            true => format!(
+                ", plus the time that {} MiB of log take to the other region, whose rate is unknown",
+                self.log_bytes >> 20
+            ),
+            false => String::new(),
+        };
         format!(
-            "the rehearsal predicts {predicted} s without writes (limit {allowed} s) at worst, and expects {expected} s"
+            "the rehearsal predicts {predicted} s without writes (limit {allowed} s) at worst, and expects {expected} s{unknown}"
         )
     }
 
@@ -219,7 +234,13 @@ impl Measured {
         } else {
             return None;
         };
-        let faster = if script > seconds(self.script, 1_000) {
+        let faster = if self.sending_to_twin() > script {
+            format!(
+                "write less log (sending its {} MiB to the other region takes {} s)",
+                self.log_bytes >> 20,
+                self.sending_to_twin()
+            )
+        } else if script > seconds(self.script, 1_000) {
             format!(
                 "write less log (sending its {} MiB to the secondaries takes that long)",
                 self.log_bytes >> 20

@@ -333,6 +333,14 @@ impl RehearsalRun<'_> {
                 self.wait(format!("resynchronizing the stage: {what}")).wave(release),
             );
         }
+        // The seeding of the stage's twin gives the rate to the other region.
+        let twin_is_seeded = view.stage.primary_facts().is_some_and(|facts| {
+            let runs = |name| facts.sent(name).and_then(|it| it.group.as_ref());
+            view.databases().iter().filter_map(runs).any(|link| facts.links.contains_key(link))
+        });
+        if twin_is_seeded && matches!(outcome, RehearsalOutcome::Passed(_)) {
+            return self.wait("waiting until the stage's twin is seeded");
+        }
         let outcome = match outcome {
             RehearsalOutcome::Passed(measured) => RehearsalOutcome::Passed(Measured {
                 round_trip: match self.round_trip() {
@@ -342,6 +350,7 @@ impl RehearsalRun<'_> {
                 fence: self.rehearsal.fence,
                 transaction: longest_transaction(view),
                 rate: self.rate(),
+                twin_rate: twin_rate(view),
                 lag_bytes: lag(view),
                 ..measured.clone()
             }),
@@ -388,6 +397,15 @@ impl RehearsalRun<'_> {
         let (bytes, took) = self.view.databases().iter().filter_map(last).max()?;
         Some(bytes.saturating_mul(1_000) / took.max(1))
     }
+}
+
+/// Bytes a second at which the stage has seeded its twin, or else production.
+fn twin_rate(view: &UpgradeView<'_>) -> Option<i64> {
+    [view.stage, view.production].into_iter().find_map(|group| {
+        let facts = group.primary_facts()?;
+        let links = facts.links.keys().filter(|link| **link != view.link());
+        links.filter_map(|link| facts.seeding_rate(link)).min()
+    })
 }
 
 /// Milliseconds for which the oldest transaction on production has been open.

@@ -15,8 +15,8 @@ use crate::{
         distributed::{CopyFacts, LinkedReplica, Writes},
     },
     model::{
-        FenceState, GroupRole, ReplicaName, Slot, replica::SYNCHRONIZED, stage_fence::StageState,
-        upgrade::Approval,
+        FenceState, GroupRole, ReplicaName, Slot, pause::MAX_REDO_QUEUE_KIB, replica::SYNCHRONIZED,
+        stage_fence::StageState, upgrade::Approval,
     },
 };
 use std::time::Duration;
@@ -305,11 +305,13 @@ pub fn soak(view: &UpgradeView<'_>) -> Plan {
 }
 
 /// A secondary of the stage that does not follow the promoted primary yet. Its copies are suspended
-/// when it notices the promotion, and only the upgrade resumes them.
+/// when it notices the promotion, and only the upgrade resumes them. Until then it also keeps
+/// readers from a copy that has the script to redo.
 fn unresumed<'a>(view: &UpgradeView<'a>) -> Option<&'a ReplicaName> {
     let (primary, its) = view.stage.primary().filter(|_| view.stage.leads())?;
     let follows = |copy: &CopyFacts| {
         copy.follows()
+            && copy.redo_queue <= MAX_REDO_QUEUE_KIB
             && (copy.state == SYNCHRONIZED || view.observation.lasting >= PROMOTION_NOTICE_TIMEOUT)
     };
     let databases = || view.databases().iter().filter(|name| its.copy(name).is_some());

@@ -107,6 +107,19 @@ pub fn set_mode(
     Ok(locked(RunAs::Act, &lines).within(15))
 }
 
+/// AUTOMATIC alone changes nothing, as within a group.
+pub fn seed_again(group: &GroupName, link: &GroupName, to: &GroupName) -> Batch {
+    let [off, on] = ["MANUAL", "AUTOMATIC"].map(|mode| {
+        format!(
+            "ALTER AVAILABILITY GROUP {} MODIFY AVAILABILITY GROUP ON {} WITH (SEEDING_MODE = {mode});",
+            link.quoted(),
+            to.literal()
+        )
+    });
+    let lines = [only_where_it_leads(group), only_where_it_is_defined(link), off, on];
+    locked(RunAs::Act, &lines).within(30)
+}
+
 /// DROP on this instance only. Where the link is not defined, there is nothing to check.
 pub fn drop(group: &GroupName, link: &GroupName, as_what: DropAs, guard: &str) -> Batch {
     let role = |role: Role, number, why: &str| refuse_unless(&with_role(link, role), number, why);

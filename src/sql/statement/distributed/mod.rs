@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | `partner.rs` | TrustPartner, ForgetPartner | `quorate_admin` | logins and certificates |
 //! | `link.rs` | CreateLink, JoinLink | `quorate_admin` | CREATE AVAILABILITY GROUP requires membership in `sysadmin` |
-//! | `link.rs` | SetLinkMode, SetLinkAddresses, RequireTwin, DropLink, Promote, StepDown | `quorate_act` | ALTER ANY AVAILABILITY GROUP is enough |
+//! | `link.rs` | SetLinkMode, SeedAgain, SetLinkAddresses, RequireTwin, DropLink, Promote, StepDown | `quorate_act` | ALTER ANY AVAILABILITY GROUP is enough |
 //! | `link.rs` | Resume, JoinCopy | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard, DropCopy | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
@@ -53,6 +53,7 @@ pub fn batches(
         LinkStep::SetLinkMode { link, members, mode } => {
             one(link::set_mode(group, link, members, *mode)?)
         }
+        LinkStep::SeedAgain { link, to } => one(link::seed_again(group, link, to)),
         LinkStep::DropLink { link, as_what } => one(link::drop(group, link, *as_what, guard)),
         LinkStep::Promote { link, unless_connected } => {
             guarded(RunAs::Act, link::promote(group, link, *unless_connected))

@@ -187,6 +187,12 @@ fn the_mode_of_a_link_is_set_on_one_side_where_it_is_another() {
 }
 
 #[test]
+fn a_failed_seeding_is_repeated_by_turning_it_off_and_on() {
+    let step = LinkStep::SeedAgain { link: link(), to: group("orders-v2") };
+    insta::assert_snapshot!(text(&(production(), step)));
+}
+
+#[test]
 fn a_link_is_dropped_only_as_what_it_is() {
     let drop = |as_what| text(&(stage(), LinkStep::DropLink { link: link(), as_what }));
     insta::assert_snapshot!(

@@ -1,0 +1,107 @@
+//! Log that a primary has to keep for a copy, compared with its room (docs/design/size.md).
+
+use super::databases;
+use crate::{
+    decide::{Reason, Step, diagnose::View, distributed::link_name, growth, twin},
+    model::{
+        DatabaseName, FenceState, Mode, ReplicaName,
+        backup::size_in_words,
+        log_space::{Blame, MAX_LOG_SPACE_PERCENT},
+        replica::{SYNCHRONIZED, SYNCHRONIZING},
+        status::ServerActivity,
+    },
+};
+
+/// Bytes a second that are assumed until a seeding has a rate of its own: 1 Gbit/s.
+const ASSUMED_SEEDING_RATE: i64 = 125_000_000;
+
+/// Removes an asynchronous replica for which the log would run out of room.
+pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
+    let logs = &view.observation.progress.primary.as_ref()?.logs;
+    let own = view.primary()?;
+    let primary = view.record.primary();
+    let secondaries = |mode| {
+        let members = own.members.iter();
+        members.filter(move |(name, it)| *name != primary && it.mode == mode).map(|(name, _)| name)
+    };
+    let lags = |name: &ReplicaName, database: &DatabaseName| {
+        own.databases.get(database).is_some_and(|copies| {
+            let queued =
+                copies.behind.get(name).map(|it| it.send_queue.saturating_add(it.redo_queue));
+            let state = copies.remote.get(name).map(String::as_str);
+            !matches!(state, Some(SYNCHRONIZED | SYNCHRONIZING))
+                || queued.is_some_and(|queued| logs.is_held_by(database, queued))
+        })
+    };
+    let (replica, database) = secondaries(Mode::Asynchronous).find_map(|replica| {
+        let database = logs.filled_by(|database| match lags(replica, database) {
+            true => Blame::of_lagging(secondaries(Mode::Synchronous).any(|it| lags(it, database))),
+            false => Blame::Unfounded,
+        })?;
+        Some((replica, database))
+    })?;
+    let message = format!(
+        "{replica} was removed from the group, because the log of {database} that was kept for it \
+         had used {MAX_LOG_SPACE_PERCENT} % of its room; it is added again once a log backup has \
+         freed that"
+    );
+    Some([
+        Step::RemoveReplica { primary: primary.clone(), replica: replica.clone() },
+        Step::EmitEvent { reason: Reason::LogHeldBack, message },
+    ])
+}
+
+/// Whether a replica has to stay out of the group, because it would be given up at once.
+pub fn keeps_out(view: &View<'_>, mode: Mode) -> bool {
+    let load = view.observation.progress.primary.as_ref();
+    mode == Mode::Asynchronous && load.is_some_and(|it| it.logs.is_nearly_full())
+}
+
+/// Whether a replica of the spec was given up, and may come back although an upgrade runs.
+pub fn was_given_up(view: &View<'_>, name: &ReplicaName) -> bool {
+    view.observation.group.replicas.get(name) == Some(&Mode::Asynchronous)
+        && view.facts(name).is_some_and(|facts| !facts.databases.is_empty())
+}
+
+/// Says that the log would outgrow its room during a seeding that runs or is due.
+pub fn lacks_room(view: &View<'_>) -> Option<String> {
+    let observation = view.observation;
+    let load = observation.progress.primary.as_ref()?;
+    let at_assumed_rate = |bytes: i64| bytes / ASSUMED_SEEDING_RATE;
+    let running = observation.progress.running.iter();
+    let running =
+        running.filter(|it| it.subject.activity == ServerActivity::Seeding).filter_map(|it| {
+            let measured = it.ends.map(|ends| ends - observation.at / 1_000);
+            measured.or(it.remaining_bytes.map(at_assumed_rate))
+        });
+    let due = || is_seeding_due(view).then(|| at_assumed_rate(load.data_bytes));
+    let seconds = running.max().or_else(due)?;
+    let headroom = growth::log_headroom(observation).unwrap_or_default() as i64;
+    let spare = load.logs.spare_bytes()?.saturating_add(headroom);
+    let lacking = seconds.saturating_mul(load.log_rate).checked_sub(spare.max(0))?;
+    // A rough figure, because an exact one would change the status all the time.
+    let rough = u64::try_from(lacking).ok().filter(|it| *it > 0)?.checked_next_power_of_two()?;
+    Some(format!(
+        "the log has to be kept during a seeding, and would run out of room before its end: a twin, \
+         stage or asynchronous replica is given up then, and for a synchronous replica writes stop. \
+         To fix: give the log's volume about {} more, or seed while less is written",
+        size_in_words(rough)
+    ))
+}
+
+fn is_seeding_due(view: &View<'_>) -> bool {
+    let observation = view.observation;
+    let Some(load) = &observation.progress.primary else { return false };
+    let is_new = |name| view.primary().is_some_and(|own| !own.members.contains_key(name));
+    let mut with_data = observation.wanted().filter(|(_, it)| it.mode.holds_data());
+    let has_new_stage = observation.upgrade.as_ref().is_some_and(|upgrade| {
+        upgrade.fence.as_ref().is_some_and(|fence| fence.state == FenceState::Prepared)
+            && !load.seeded_links.contains(&link_name(&upgrade.uid))
+    });
+    let has_new_twin = observation.twin_spec().is_some()
+        && twin::takes_writes(observation)
+        && observation.twin.instances.values().all(|it| it.facts.links.is_empty());
+    with_data.any(|(name, _)| is_new(name) || databases::lacks_copy(view, name))
+        || has_new_stage
+        || has_new_twin
+}

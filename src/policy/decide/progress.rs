@@ -1,0 +1,82 @@
+//! What follows from the progress of long work: the status, warnings, and which copies readers get
+//! (docs/design/size.md).
+
+use super::{
+    Observation,
+    diagnose::{View, list},
+    observation::{GroupDatabase, progress::WorkProgress},
+    twin,
+};
+use crate::model::{
+    ReplicaName, Slot,
+    pause::MAX_REDO_QUEUE_KIB,
+    status::{ProgressStatus, ServerActivity, time},
+};
+use std::time::Duration;
+
+/// Most entries in `status.progress`.
+const MAX_STATUS_ENTRIES: usize = 20;
+
+/// Whether the probes show that an instance may have such work. `is_working`: the group is not idle.
+pub fn may_have_work(observation: &Observation, name: &ReplicaName, is_working: bool) -> bool {
+    let Some(facts) = observation.facts(name) else { return false };
+    let copies = || facts.group.iter().flat_map(|group| group.databases.values());
+    let is_behind = |copy: &GroupDatabase| {
+        copy.behind.values().any(|it| it.send_queue > 0 || it.redo_queue > 0)
+    };
+    let is_linked = twin::is_involved(observation) || observation.upgrade.is_some();
+    let is_primary = observation.settled_primary() == Some(name);
+    facts.server.has_long_request
+        || copies().any(|it| it.local.as_deref() == Some("REVERTING"))
+        || is_primary && (is_working || is_linked || copies().any(|it| is_behind(it)))
+}
+
+/// Work that has ended before its second reading is left out.
+pub fn status(observation: &Observation) -> Vec<ProgressStatus> {
+    let long = observation.progress.running.iter().filter(|it| it.is_long());
+    let entry = |it: &WorkProgress| ProgressStatus {
+        activity: it.subject.activity,
+        replica: it.subject.replica.clone(),
+        database: it.subject.database.as_ref().map(ToString::to_string),
+        percent: it.percent.map(i32::from),
+        remaining_bytes: it.remaining_bytes,
+        estimated_end: it.ends.and_then(time),
+        stalled_seconds: Some(it.stalled_for.as_secs() as i64).filter(|seconds| *seconds >= 30),
+    };
+    long.filter(|it| !it.lasting.is_zero()).take(MAX_STATUS_ENTRIES).map(entry).collect()
+}
+
+pub fn blocked_redo(observation: &Observation) -> Option<String> {
+    let blocked = observation.progress.running.iter().filter(|it| it.is_blocked_redo());
+    let name = |it: &WorkProgress| {
+        Some(format!("{} on {}", it.subject.database.as_ref()?, it.subject.replica))
+    };
+    Some(format!(
+        "redo of {} has stood still for more than a minute: its readers see old data, the primary's \
+         log grows, and a failover takes longer. To fix: end the session that blocks command DB \
+         STARTUP in sys.dm_exec_requests there",
+        list(blocked.filter_map(name).take(5))?
+    ))
+}
+
+/// Whether readers have to stay away from a secondary. On a stage, that holds until it has once
+/// redone the script, or the new version would read the old schema.
+pub fn is_too_stale(view: &View<'_>, name: &ReplicaName) -> bool {
+    let observation = view.observation;
+    // A copy that is out stays so until a reading shows that it has caught up.
+    let is_out = !observation.routed.readable.contains(name);
+    let lag_of = |it: &WorkProgress| match is_out {
+        true if it.stalled_for == it.lasting => Duration::MAX,
+        true => it.read_lag().max(it.commit_lag),
+        false => it.read_lag(),
+    };
+    let lag = observation.progress.of(ServerActivity::Redo, name).map(lag_of).max();
+    let has_queue = view.member(name).is_some_and(|group| group.redo_queue() > 0);
+    let is_unknown = is_out && has_queue && observation.progress.primary.is_none();
+    let lags =
+        observation.group.secondary_max_lag.is_some_and(|most| is_unknown || lag > Some(most));
+    let stage = observation.upgrade.as_ref().filter(|it| it.slot == Slot::Stage);
+    let may_lack_script = stage.is_some_and(|it| !it.switched || is_out);
+    let mut copies = view.member(name).into_iter().flat_map(|group| group.databases.values());
+    lags || may_lack_script && copies.any(|it| it.redo_queue > MAX_REDO_QUEUE_KIB)
+}
