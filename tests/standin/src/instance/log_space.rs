@@ -74,8 +74,8 @@ impl Shared {
         }
         let (after, wait) = kept;
         // Within a log chain, only a log backup frees what is no longer needed.
-        let truncated = database.truncated();
-        let kept_after = if backed_up.is_some() { truncated } else { after.max(truncated) };
+        let reusable = database.reusable();
+        let kept_after = if backed_up.is_some() { reusable } else { after.max(reusable) };
 
         let switches = self.faults.get();
         let bytes_after = |position| database.log_bytes_after(position) * switches.log_weight;

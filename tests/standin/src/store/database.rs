@@ -395,13 +395,12 @@ impl Database {
     pub fn truncate_log(&self, not_needed: u64) -> io::Result<()> {
         let large = self.is_large();
         let mut files = lock(&self.files);
-        let upto = not_needed.min(files.applied);
-        files.log.truncated = files.log.truncated.max(upto);
-        // The stand-in makes differential backups of records, so it keeps more than it shows.
-        let upto = upto.min(self.kept.load(Ordering::SeqCst));
+        files.log.reusable = files.log.reusable.max(not_needed.min(files.applied));
+        let upto = not_needed.min(files.applied).min(self.kept.load(Ordering::SeqCst));
         if upto <= files.log.base {
             return Ok(());
         }
+        files.log.truncated = files.log.truncated.max(upto);
         // A large image is not written again for every log backup.
         if files.image.0 < upto && !large {
             self.write_image(&mut files)?;
@@ -413,6 +412,12 @@ impl Database {
     pub fn truncated(&self) -> u64 {
         let log = &lock(&self.files).log;
         log.base.max(log.truncated)
+    }
+
+    /// Position up to which the log takes no room.
+    pub fn reusable(&self) -> u64 {
+        let truncated = self.truncated();
+        truncated.max(lock(&self.files).log.reusable)
     }
 
     fn write_image(&self, files: &mut Files) -> io::Result<()> {

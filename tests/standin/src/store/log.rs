@@ -66,6 +66,9 @@ pub struct Log {
     /// Position up to which a log backup has truncated the log. No partner gets these records, even
     /// if they are still here because no image has them yet.
     pub truncated: u64,
+    /// SQL Server would reuse the room of the records up to here. The stand-in keeps those that it
+    /// makes differential backups of.
+    pub reusable: u64,
     records: Vec<Record>,
     /// For each record, the bytes before it, counted from any point.
     offsets: Vec<u64>,
@@ -165,6 +168,7 @@ impl Log {
         let removed = self.offsets.split_off(self.records.len());
         self.next_offset = removed.first().copied().unwrap_or(self.next_offset);
         self.truncated = self.truncated.min(lsn);
+        self.reusable = self.reusable.min(lsn);
     }
 
     /// The bytes of all records, also of those that were removed for an image.

@@ -162,6 +162,8 @@ async fn an_old_copy_that_cannot_catch_up_blocks_seeding_unless_switched_to_be_r
         cluster.until("told", |c| c.role("sql-2") == Some(Role::Resolving)).await;
         cluster.statement("sql-2", GroupStatement::Drop).await.unwrap();
         assert_eq!(cluster.write("sql-0", 1).await, Ok(true));
+        // The backup frees only what sql-1 has redone.
+        sleep(Duration::from_secs(1)).await;
         cluster.running["sql-0"].backup_log(DATABASE, 7).await.unwrap();
         let add = GroupStatement::AddReplica("sql-2".into(), cluster.replica_options("sql-2"));
         cluster.statement("sql-0", add).await.unwrap();

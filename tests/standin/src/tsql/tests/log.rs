@@ -174,6 +174,8 @@ async fn a_secondary_that_is_away_keeps_the_log_of_the_primary() {
     assert_eq!(replicas.fine(0, sizes).await.row(), ["1"]);
     replicas.net.heal_all();
     replicas.until(0, WAIT, &["0", "NOTHING", "NOTHING"]).await;
+    // Only the next log backup frees it.
+    replicas.fine(0, backup).await;
     assert_eq!(replicas.fine(0, SPACE).await.row(), [empty.to_string()]);
     replicas.fine(0, "BEGIN TRAN; INSERT INTO shop.dbo.t VALUES (2)").await;
     let mut other = login(&replicas.servers[0], "sa", "").await.unwrap();
