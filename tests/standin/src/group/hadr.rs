@@ -53,7 +53,11 @@ pub async fn execute(
             Err(not_started(&name, &group.name))
         }
         // The statement returns once it is accepted, and the copy fails again.
-        HadrStatement::Resume if shared.damage_of(&name).is_some() => Ok(vec![]),
+        HadrStatement::Resume
+            if shared.damage_of(&name).is_some() || shared.has_page_that_stops_redo(&name) =>
+        {
+            Ok(vec![])
+        }
         HadrStatement::Suspend if forwards => side(shared, &group, &name, true),
         HadrStatement::Resume if forwards => side(shared, &group, &name, false),
         HadrStatement::Suspend => suspend(&group, &name),

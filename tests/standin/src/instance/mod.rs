@@ -8,6 +8,7 @@ mod listen;
 mod log_folder;
 pub mod log_space;
 mod own_commits;
+pub mod pages;
 pub mod restore;
 mod shared;
 pub mod sickness;
@@ -114,6 +115,8 @@ pub struct DatabaseEntry {
     pub damage: Option<sickness::Damage>,
     #[serde(default)]
     pub log_file: log_folder::LogFile,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub suspect_pages: Vec<pages::SuspectPage>,
 }
 
 impl DatabaseEntry {
@@ -128,6 +131,7 @@ impl DatabaseEntry {
             restoring: false,
             left: None,
             damage: None,
+            suspect_pages: Vec::new(),
             log_file: log_folder::LogFile::Elsewhere,
         }
     }

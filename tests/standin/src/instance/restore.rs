@@ -179,6 +179,7 @@ impl Restore {
             left: None,
             redo: None,
             damage: None,
+            suspect_pages: Vec::new(),
             log_file: super::log_folder::LogFile::Elsewhere,
         };
         if has == 0 {

@@ -16,6 +16,7 @@ pub mod headers;
 mod log;
 mod objects;
 mod options;
+mod pages;
 mod performance;
 mod principals;
 mod security;
@@ -86,6 +87,7 @@ fn all() -> impl Iterator<Item = &'static View> {
         connections::VIEWS,
         databases::VIEWS,
         log::VIEWS,
+        pages::VIEWS,
         security::VIEWS,
         principals::VIEWS,
         server::VIEWS,

@@ -3,6 +3,7 @@
 mod agent;
 mod applock;
 mod configure;
+mod damage;
 mod given;
 mod linked;
 pub(super) mod load;
@@ -42,6 +43,7 @@ fn parameters_of(procedure: &str) -> &'static [&'static str] {
         "xp_readerrorlog" => &["@p1", "@p2", "@p3"],
         "xp_msver" => &["@optname"],
         "sp_standin_load" => &["@log_bytes", "@data_bytes", "@sessions"],
+        "sp_standin_damage" => &["@database", "@what"],
         "sp_configure" => &["@configname", "@configvalue"],
         "sp_addlinkedserver" => &[
             "@server",
@@ -131,6 +133,7 @@ impl Session {
             }
             "xp_msver" => self.show_version(given, out),
             "sp_standin_load" => self.load(given).await?,
+            "sp_standin_damage" => self.damage(given)?,
             "sp_configure" => {
                 let result = self.configure(given, out);
                 return self.status_of(result, out);
