@@ -2409,6 +2409,32 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                       type: string
+                    connectionSecretMetadata:
+                      description: |-
+                        Labels and annotations for `connectionSecret` alone, such as those of a tool that copies
+                        Secrets.
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 65536
+                            type: string
+                          description: Additional annotations.
+                          maxProperties: 64
+                          type: object
+                        labels:
+                          additionalProperties:
+                            maxLength: 63
+                            type: string
+                          description: "Additional labels, such as `team: shop`."
+                          maxProperties: 64
+                          type: object
+                          x-kubernetes-validations:
+                          - message: "metadata.labels must not have the labels that the operator sets: quorate.dev/*, and app.kubernetes.io/name, instance, managed-by and component; remove them"
+                            rule: >-
+                              self.all(key, !key.startsWith('quorate.dev/') && !(key in
+                              ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by',
+                              'app.kubernetes.io/component']))
+                      type: object
                     databases:
                       description: |-
                         Databases in which the login has a user, and its roles there. Removing an entry does not
@@ -5344,6 +5370,57 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              diagnosis:
+                description: What clients get, why, and what to do.
+                properties:
+                  alternatives:
+                    description: What to do instead, each under its condition.
+                    items:
+                      description: Something that a person can do.
+                      properties:
+                        action:
+                          description: What to do, and what is lost by that.
+                          type: string
+                        command:
+                          description: The command that does it. Absent if there is none.
+                          type: string
+                        condition:
+                          description: When it applies. Only an alternative has one.
+                          type: string
+                      required:
+                      - action
+                      type: object
+                    type: array
+                  canRead:
+                    description: "Whether clients can read, through Service `-rw` or `-ro`. Absent: unknown."
+                    type: boolean
+                  canWrite:
+                    description: "Whether clients can write to every database. Absent: unknown."
+                    type: boolean
+                  causes:
+                    description: What is wrong, the most severe first.
+                    items:
+                      type: string
+                    type: array
+                  outage:
+                    description: Whether clients should be able to write, and are not known to be.
+                    type: boolean
+                  remedy:
+                    description: "What to do next. Absent: nothing, for now."
+                    properties:
+                      action:
+                        description: What to do, and what is lost by that.
+                        type: string
+                      command:
+                        description: The command that does it. Absent if there is none.
+                        type: string
+                      condition:
+                        description: When it applies. Only an alternative has one.
+                        type: string
+                    required:
+                    - action
+                    type: object
+                type: object
               effective:
                 description: Computed and defaulted settings.
                 properties:
@@ -6138,6 +6215,10 @@ spec:
                     connected:
                       description: Whether the replica is the primary or connected to it.
                       type: boolean
+                    damagedPages:
+                      description: Pages that SQL Server could not read here, and has not repaired.
+                      format: int64
+                      type: integer
                     format:
                       description: |-
                         Format version of Quorate's objects on the instance. If below `status.format`, a migration
@@ -6175,6 +6256,13 @@ spec:
                     synchronized:
                       description: Whether every database is synchronized.
                       type: boolean
+                    unreplicated:
+                      description: |-
+                        Databases of which this replica may hold data that no other has: those outside the group,
+                        and those that a forced failover has left behind.
+                      items:
+                        type: string
+                      type: array
                     version:
                       description: SQL Server version of the replica.
                       type: string

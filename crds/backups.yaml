@@ -41,13 +41,13 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          An on-demand full backup of all databases in an availability group. Deleting
-          the object deletes no data.
+          An on-demand backup of all databases in an availability group. Deleting the
+          object deletes no data.
         properties:
           spec:
             description: >-
-              An on-demand full backup of all databases in a group. Deleting the object
-              deletes no data.
+              An on-demand backup of all databases in a group. Deleting the object deletes no
+              data.
             properties:
               availabilityGroup:
                 description: The `AvailabilityGroup`, in the same namespace. It needs `spec.backup`.
@@ -61,12 +61,20 @@ spec:
                 x-kubernetes-validations:
                 - message: spec.keepDays must be from 1 to 36500; omit it to use the group's retention
                   rule: self >= 1 && self <= 36500
+              type:
+                description: What a `Backup` saves.
+                enum:
+                - Full
+                - Log
+                type: string
             required:
             - availabilityGroup
             type: object
             x-kubernetes-validations:
             - message: "spec is immutable: a Backup runs once; create a new one"
               rule: self == oldSelf
+            - message: spec.keepDays is for a full backup; remove it, or remove spec.type
+              rule: "!has(self.keepDays) || !has(self.type) || self.type != 'Log'"
           status:
             default:
               observedGeneration: -1

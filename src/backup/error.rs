@@ -205,8 +205,8 @@ fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) 
         ),
         BackupFault::StoreNotTrusted => {
             format!(
-                "add the CA of {endpoint} to Secret {secret} as ca.crt; SQL Server reads it at \
-                 pod start"
+                "if Secret {secret} lacks the CA of {endpoint}, add it as ca.crt; then wait for \
+                 the rolling update in which SQL Server reads it"
             )
         }
         BackupFault::StoreUnreachable => {

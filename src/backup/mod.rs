@@ -45,6 +45,7 @@ pub async fn run(order: PodOrder, world: World) -> JobOutcome {
         PodTask::Once { keep_days } => {
             (Box::pin(once::run(&pod, *keep_days)).await, BackupFault::BackupFailed)
         }
+        PodTask::LogBackup => (Box::pin(once::logs(&pod)).await, BackupFault::BackupFailed),
         PodTask::Restore(order) => {
             (Box::pin(restore::run(&pod, order)).await, BackupFault::RestoreFailed)
         }

@@ -1,4 +1,4 @@
-//! The Job of a `Backup` object: one full backup of every database.
+//! The Job of a `Backup` object: one full or log backup of every database.
 
 use super::{
     error::{BACKUP_IN_PROGRESS, BackupError},
@@ -7,7 +7,10 @@ use super::{
     pod::BackupPod,
 };
 use crate::{
-    decide::backup::receipt::{Header, Receipt},
+    decide::backup::{
+        chain::second,
+        receipt::{Header, Receipt},
+    },
     model::{
         DatabaseName,
         backup::{BackupFault, BackupKind, JobOutcome, JobResult},
@@ -29,7 +32,7 @@ pub(super) async fn run(
     let databases = pod.retry(|| async { pod.databases(pod.primary().await?.0).await }).await?;
     let mut taken = Vec::new();
     for name in databases.keys() {
-        let (folder, receipt, header) = pod.retry(|| full(pod, name)).await?;
+        let (folder, receipt, header) = pod.retry(|| take(pod, name, BackupKind::Full)).await?;
         pod.retry(|| folder.write_manifest(&receipt, Some(&header))).await?;
         taken.push((folder, receipt, header));
     }
@@ -40,9 +43,7 @@ pub(super) async fn run(
         ));
     }
     let moment = taken.iter().map(|(_, receipt, _)| receipt.ended).max();
-    let moment = moment.ok_or_else(|| {
-        BackupError::new(BackupFault::BackupFailed, "the group has no database. To fix: add one")
-    })?;
+    let moment = moment.ok_or_else(no_database)?;
     // Each full backup gets a second manifest, and all of these name the same point in time. A
     // restore to that point then finds every database's full backup, even after the log backups
     // have expired.
@@ -66,11 +67,40 @@ pub(super) async fn run(
     }))
 }
 
-/// Takes a full backup of one database. Waits without a timeout while another backup of the
+/// The log backups join those of the backup pod, and expire with them.
+pub(super) async fn logs(pod: &BackupPod) -> Result<JobOutcome, BackupError> {
+    let began = Instant::now();
+    // A restore reaches the second in which a log backup began. That has to be after the request.
+    sleep(END_ROUNDING_DELAY).await;
+    let databases = pod.retry(|| async { pod.databases(pod.primary().await?.0).await }).await?;
+    let mut taken = Vec::new();
+    for name in databases.keys() {
+        let (folder, receipt, header) = pod.retry(|| take(pod, name, BackupKind::Log)).await?;
+        pod.retry(|| folder.write_manifest(&receipt, Some(&header))).await?;
+        taken.push((folder.line, receipt));
+    }
+    let moment = taken.iter().map(|(_, receipt)| receipt.began).min();
+    Ok(JobOutcome::Done(JobResult {
+        moment: second(moment.ok_or_else(no_database)?),
+        bytes: taken.iter().map(|(_, receipt)| receipt.bytes).sum(),
+        seconds: began.elapsed().as_secs(),
+        line: taken.last().map(|(line, _)| line.clone()),
+        place: Some(pod.order.store.place()),
+        databases: u32::try_from(taken.len()).ok(),
+        ..JobResult::default()
+    }))
+}
+
+fn no_database() -> BackupError {
+    BackupError::new(BackupFault::BackupFailed, "the group has no database. To fix: add one")
+}
+
+/// Takes a backup of one database. Waits without a timeout while another backup of the
 /// database is running.
-async fn full<'a>(
+async fn take<'a>(
     pod: &'a BackupPod,
     name: &DatabaseName,
+    kind: BackupKind,
 ) -> Result<(Folder<'a>, Receipt, Header), BackupError> {
     loop {
         let (at, primary) = pod.primary().await?;
@@ -82,11 +112,15 @@ async fn full<'a>(
             line::find(pod, &primary, &[(name.clone(), database.clone())].into()).await?;
         line.unchecked.remove(name).map_or(Ok(()), Err)?;
         let folder = Folder::new(pod, &line.name, name, database);
-        match folder.take(at, &primary, database, BackupKind::Full).await {
+        match folder.take(at, &primary, database, kind).await {
             Err(error) if error.is(&[BACKUP_IN_PROGRESS]) => {
                 pod.log(format!("waiting for another backup of {name}"))
             }
-            taken => return taken.map(|(receipt, header)| (folder, receipt, header)),
+            taken => {
+                let (receipt, header) = taken?;
+                let forced = primary.forced == Some(receipt.files.epoch);
+                return Ok((folder, Receipt { forced, ..receipt }, header));
+            }
         }
         sleep(BUSY_RETRY_DELAY).await;
     }

@@ -118,6 +118,9 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
     // A plan with nothing to wait for does not make the group ready.
     let ready = report.conditions.into_iter().find(|it| it.kind == ConditionType::Ready);
     let (reason, message) = match (&observation.spec_error, ready) {
+        (_, Some(ready)) if !plan.reason.is_idle() && ready.reason == plan.reason => {
+            (ready.reason, ready.message)
+        }
         _ if !plan.reason.is_idle() => (plan.reason, plan.message.clone()),
         (Some(error), _) => (decide::Reason::InvalidSpec, error.clone()),
         (None, Some(ready)) if ready.reason != plan.reason => (ready.reason, ready.message),
@@ -170,11 +173,11 @@ fn decision<S, R: Display>(
 ) -> String {
     let message = if plan.message.is_empty() { "no problems" } else { &plan.message };
     let mut out = format!("\n{}", wrapped("", &format!("{}: {message}", plan.reason)));
-    out.extend([
-        wrapped("  Cause: ", cause),
-        wrapped("  Quorate: ", does),
-        wrapped("  You: ", person),
-    ]);
+    out.extend([wrapped("  Cause: ", cause), wrapped("  Quorate: ", does)]);
+    // The general advice may contradict that of the message.
+    if !message.contains(crate::model::diagnosis::TO_FIX) {
+        out += &wrapped("  You: ", person);
+    }
     if plan.is_empty() {
         out += "nothing to do\n";
     }

@@ -9,7 +9,10 @@ use crate::{
     },
     model::condition::ConditionType,
 };
-use kube::{Resource as _, api::DeleteParams};
+use kube::{
+    Resource as _, ResourceExt as _,
+    api::{DeleteParams, ListParams},
+};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -45,6 +48,15 @@ pub async fn ask(session: &KubeSession, spec: FailoverSpec) -> Result<String, St
     let owner =
         session.find::<AvailabilityGroup>(&group).await.ok().and_then(|group| group.owner_ref(&()));
     request.metadata.owner_references = owner.map(|owner| vec![owner]);
+    let others = session.api::<Failover>().list(&ListParams::default()).await;
+    let others = others.into_iter().flatten();
+    for other in others.filter(|it| it.spec.availability_group == group && !it.finished()) {
+        let other = other.name_any();
+        print_progress(&format!(
+            "Failover {other} is pending, and comes first; to cancel it: kubectl delete failover \
+             {other} -n {namespace}"
+        ));
+    }
     let name = session.create(&group, request).await?;
     let began = Instant::now();
     print_progress(&format!(
@@ -85,13 +97,17 @@ pub async fn ask(session: &KubeSession, spec: FailoverSpec) -> Result<String, St
     if succeeded.and_then(holds) != Some(true) {
         return Err(message);
     }
-    let group = session
-        .find::<AvailabilityGroup>(&group)
-        .await
-        .ok()
-        .and_then(|group| group.status?.last_failover);
-    let last = group.filter(|last| {
+    let found = session.find::<AvailabilityGroup>(&group).await.ok();
+    let last = found.and_then(|group| group.status?.last_failover).filter(|last| {
         status.epoch.is_some() && last.epoch == status.epoch && !last.steps.is_empty()
     });
-    Ok(last.map(|last| format!("{message}; it took {:.1} s", last.seconds())).unwrap_or(message))
+    Ok(match last {
+        Some(last) if last.writes_blocked => format!(
+            "{message}; it took {:.1} s, but clients cannot write yet. To see why: kubectl quorate \
+             why {group} -n {namespace}",
+            last.seconds()
+        ),
+        Some(last) => format!("{message}; it took {:.1} s", last.seconds()),
+        None => message,
+    })
 }

@@ -3,9 +3,10 @@
 
 use super::{
     KubeSession,
+    conditions::condition,
     failover::ask,
     screen::wrapped,
-    status::{condition, missing, replica},
+    status::{missing, replica},
     why::paragraph,
 };
 use crate::{
@@ -40,7 +41,9 @@ pub async fn force(
     let outcome = ask(&session, spec).await?;
     Ok(format!(
         "{outcome}. The databases on the other replicas are suspended, and keep any commits that \
-         the new primary lacks. For next steps, see \"Forced failover\" in docs/guides/failover.md"
+         the new primary lacks. Clients may be unable to write yet. For the next step: kubectl \
+         quorate why {name} -n {}",
+        session.namespace
     ))
 }
 

@@ -4,8 +4,11 @@
 pub mod assess;
 pub mod change;
 mod cluster;
+mod conditions;
 pub mod connect;
 mod deprecated;
+pub mod diagnosis;
+pub mod drop_copy;
 mod exit;
 pub mod explain;
 pub mod failover;
@@ -18,7 +21,7 @@ mod listen;
 mod migrations;
 pub mod names;
 pub mod operator;
-mod plugin;
+pub mod plugin;
 #[cfg(unix)]
 mod pod;
 #[cfg(unix)]
@@ -26,6 +29,7 @@ mod prepare;
 pub mod print_sql;
 pub mod print_upgrade;
 mod random;
+pub mod rebuild;
 pub mod recovery;
 pub mod report;
 pub mod retire;

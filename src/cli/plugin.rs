@@ -3,11 +3,11 @@
 use super::{
     Exit, KubeSession, assess, change,
     cluster::Cluster,
-    connect, deprecated,
+    connect, deprecated, drop_copy,
     exit::{print_answer, print_cluster_answer},
     explain, failover, force, import,
     names::CommandEffect::{self, Changes, Reads},
-    print_sql, print_upgrade, recovery, report, retire,
+    print_sql, print_upgrade, rebuild, recovery, report, retire,
     screen::wrapped,
     selftest, sql, status, twin, upgrade, why,
 };
@@ -43,7 +43,7 @@ pub enum PluginCommand {
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Explain in one paragraph what is wrong with a group
+    /// Say what clients get from a group, what is wrong, and what to do
     ///
     /// Exits with 0 if the group is ready and could fail over, and with 3 if not.
     Why(GroupArguments),
@@ -105,13 +105,28 @@ pub enum PluginCommand {
     Wake(GroupArguments),
     /// Start a rolling restart of a group's pods
     Restart(GroupArguments),
-    /// Take a full backup of every database now
+    /// Delete the volumes of a secondary, and seed it again from the primary
+    Rebuild {
+        /// The AvailabilityGroup
+        group: String,
+        /// The secondary
+        pod: String,
+        /// The phrase that accepts the loss of data that only this replica has
+        #[arg(long, value_name = "SENTENCE")]
+        accept: Option<String>,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Take a full or log backup of every database now
     Backup {
         /// The AvailabilityGroup
         group: String,
         /// Minimum days to keep the backup; defaults to the group's retention
         #[arg(long, value_name = "DAYS")]
         keep_days: Option<i32>,
+        /// Take a log backup, so that the present moment can be restored
+        #[arg(long, conflicts_with = "keep_days")]
+        log: bool,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -123,6 +138,19 @@ pub enum PluginCommand {
         wanted: recovery::Wanted,
         #[command(flatten)]
         print: print_sql::PrintArguments,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Drop a restored database from every replica, and remove it from the spec
+    Drop {
+        /// The AvailabilityGroup
+        group: String,
+        /// The database that `restore --into` has made
+        #[arg(long, value_name = "NAME")]
+        database: String,
+        /// The phrase that accepts data loss; without it, the command asks
+        #[arg(long, value_name = "SENTENCE")]
+        accept: Option<String>,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -205,6 +233,9 @@ pub enum PluginCommand {
         /// Use this replica, for example to repair it
         #[arg(long, value_name = "POD", conflicts_with = "read")]
         on: Option<String>,
+        /// The database in which the session begins; defaults to master
+        #[arg(short, long, value_name = "NAME")]
+        database: Option<String>,
         /// T-SQL to run; by default sqlcmd reads standard input. Pipe statements that contain a
         /// password: arguments appear in process lists and the cluster's audit log
         query: Option<String>,
@@ -227,7 +258,7 @@ pub enum PluginCommand {
 #[derive(Debug, clap::Args)]
 pub struct GroupArguments {
     /// The AvailabilityGroup
-    group: String,
+    pub group: String,
     #[command(flatten)]
     cluster: Cluster,
 }
@@ -298,9 +329,27 @@ impl PluginCommand {
                 change::hibernate(session, name, false).await
             })),
             Self::Restart(it) => paragraph(it.with(Changes, change::restart)),
-            Self::Backup { group, keep_days, cluster } => {
-                paragraph(cluster.with_group(&group, Reads, async |session, name| {
-                    recovery::backup(session, name, keep_days).await
+            Self::Rebuild { group, pod, accept, cluster } => {
+                paragraph(cluster.with_group(&group, Changes, async |session, name| {
+                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
+                    rebuild::rebuild(session, name, &pod, accept, jiff::Timestamp::now()).await
+                }))
+            }
+            Self::Backup { group, keep_days, log, cluster } => {
+                paragraph(cluster.with_group(&group, Reads, async |session, name| match log {
+                    true => recovery::log_backup(session, name).await,
+                    false => recovery::backup(session, name, keep_days).await,
+                }))
+            }
+            Self::Drop { group, database, accept, cluster } => {
+                paragraph(cluster.with_group(&group, Changes, async |session, name| {
+                    let pods =
+                        Arc::new(import::KubectlExec::new(&cluster.kubectl(&session.namespace)));
+                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
+                    let answer =
+                        drop_copy::drop_copy(session, name, &database, accept, pods.clone()).await;
+                    pods.close();
+                    answer
                 }))
             }
             Self::Restore { wanted, print, cluster } if print.print_sql => {
@@ -318,7 +367,7 @@ impl PluginCommand {
                     wanted.group = name.into();
                     let kubectl = cluster.kubectl(&session.namespace);
                     let pods = Arc::new(import::KubectlExec::new(&kubectl));
-                    let answer = import::import(session, wanted, pods.clone()).await;
+                    let answer = Box::pin(import::import(session, wanted, pods.clone())).await;
                     pods.close();
                     answer
                 })
@@ -348,12 +397,14 @@ impl PluginCommand {
                 })
             }
             Self::Connect(it) => it.with(Reads, connect::connect),
-            Self::Sql { group, read, on, query, cluster } => {
+            Self::Sql { group, read, on, database, query, cluster } => {
                 let effect = if read { Reads } else { Changes };
                 let place = cluster.with_group(&group, effect, async |session, name| {
                     sql::place(session, name, read, on).await
                 });
-                match place.and_then(|place| sql::run(&cluster, &place, read, query.as_deref())) {
+                let run =
+                    |place| sql::run(&cluster, &place, read, database.as_deref(), query.as_deref());
+                match place.and_then(run) {
                     Ok(true) => return Exit::Done,
                     Ok(false) => return Exit::Failed,
                     Err(error) => Err(error),

@@ -61,7 +61,8 @@ fn order(verb: Verb, text: Option<String>) -> Result<PodOrder, String> {
     let order: PodOrder = serde_json::from_str(&text).map_err(|error| {
         format!("{ORDER}: {error}. To fix: give this pod the same image as the operator")
     })?;
-    let backs_up = matches!(order.task, PodTask::Stream(_) | PodTask::Once { .. });
+    let backs_up =
+        matches!(order.task, PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup);
     if backs_up == (verb == Verb::Backup) {
         Ok(order)
     } else {

@@ -4,20 +4,25 @@
 use super::{
     KubeSession,
     change::change,
+    conditions::condition,
+    diagnosis::OperatorState,
     exit::print_progress,
-    screen::wrapped,
-    status::{condition, warn_of_silence},
+    screen::{kubectl, shell_word, wrapped},
+    status::{operator_state, warn_of_silence},
 };
 use crate::{
     api::{
         AvailabilityGroup, Backup, Kind,
-        condition::holds,
+        condition::{holds, is_true},
         fields::{self, CopyPurpose},
         to_yaml,
         v1alpha1::{
             AvailabilityGroupSpec,
             availability_group::Database,
-            backup::{BackupPolicy, BackupSpec, DatabaseRestore, RestoreFrom, Store},
+            backup::{
+                BackupPolicy, BackupSpec, BackupType, DEFAULT_LOG_INTERVAL_SECONDS,
+                DatabaseRestore, RestoreFrom, Store,
+            },
             pods::Services,
         },
     },
@@ -92,10 +97,21 @@ pub async fn backup(
     group: &str,
     keep_days: Option<i32>,
 ) -> Result<String, String> {
+    take(session, BackupSpec { availability_group: group.into(), keep_days, type_: None }).await
+}
+
+/// The same for a log backup.
+pub async fn log_backup(session: KubeSession, group: &str) -> Result<String, String> {
+    let type_ = Some(BackupType::Log);
+    take(session, BackupSpec { availability_group: group.into(), keep_days: None, type_ }).await
+}
+
+async fn take(session: KubeSession, spec: BackupSpec) -> Result<String, String> {
+    let group = &spec.availability_group.clone();
     let found = session.find(group).await?;
     policy(&found)?;
     warn(&session, &found).await;
-    let request = Backup::new("", BackupSpec { availability_group: group.into(), keep_days });
+    let request = Backup::new("", spec);
     let name = session.create(group, request).await?;
     print_progress(&format!("created Backup {name}; it continues if you interrupt this command"));
     let check = |request: Backup| match request
@@ -109,6 +125,26 @@ pub async fn backup(
         other => ControlFlow::Continue(other.unwrap_or_default().1),
     };
     follow(&session, &name, check).await
+}
+
+/// Takes a log backup if the last one may be older than `at`. Another group cannot ask for it.
+async fn reach(session: &KubeSession, group: &AvailabilityGroup, at: Timestamp) {
+    let now = Timestamp::now();
+    let interval = group.spec.backup.as_ref().and_then(|backup| backup.log_interval_seconds);
+    let interval = i64::from(interval.unwrap_or(DEFAULT_LOG_INTERVAL_SECONDS));
+    let is_recent = (0..2 * interval).contains(&now.duration_since(at).as_secs());
+    let takes_backups = group.spec.paused != Some(true)
+        && group.status.as_ref().is_some_and(|status| {
+            status.primary.is_some()
+                && condition(status, ConditionType::Recoverable).is_some_and(is_true)
+        });
+    if !is_recent || !takes_backups || operator_state(session, now).await != OperatorState::Runs {
+        return;
+    }
+    print_progress(&format!("taking a log backup that reaches {at}"));
+    if let Err(why) = log_backup(session.clone(), &group.name_any()).await {
+        print_progress(&format!("the restore has to wait for the next log backup: {why}"));
+    }
 }
 
 /// Lists the lines of backups, as the group's backup pod or its restore has found them.
@@ -169,6 +205,9 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, Str
     let (store, interval) =
         policy(&group).map(|policy| (policy.store.clone(), policy.log_interval_seconds))?;
     let Some(database) = database else {
+        if let Some(at) = at {
+            reach(&session, &group, at).await;
+        }
         let store = Store { path: store.path.clone().or(Some(namespace.clone())), ..store };
         let line = line.or_else(|| group.status.as_ref()?.backup.as_ref()?.line.clone());
         let from = RestoreFrom {
@@ -218,11 +257,15 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, Str
             .unwrap_or_default();
         let message = |kind| condition(&status, kind).map(|it| it.message.clone());
         if status.databases.iter().any(|database| database.name == into && database.known) {
-            let done = format!(
-                "{into} is restored and in the group. To copy rows back: kubectl quorate sql \
-                 {name} -n {namespace}"
-            );
-            return ControlFlow::Break(Ok(wrapped("", &done)));
+            let database = format!("--database {}", shell_word(&into));
+            let command =
+                |verb| kubectl(&format!("quorate {verb} {name} {database} -n {namespace}"));
+            return ControlFlow::Break(Ok(format!(
+                "{into} is restored and in the group. To copy rows back:\n    {}\nTo drop it \
+                 afterwards:\n    {}",
+                command("sql"),
+                command("drop")
+            )));
         }
         match message(ConditionType::Stalled) {
             Some(why) => ControlFlow::Break(Err(why)),
@@ -240,7 +283,8 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, Str
         return Err(format!("{why}. {into} was removed from spec.databases"));
     }
     let is_recent = at.is_some_and(|at| {
-        Timestamp::now().duration_since(at).as_secs() < interval.unwrap_or(300).into()
+        Timestamp::now().duration_since(at).as_secs()
+            < interval.unwrap_or(DEFAULT_LOG_INTERVAL_SECONDS).into()
     });
     let hint = if is_recent { ", and the next log backup may reach that time" } else { "" };
     Err(format!(
@@ -292,6 +336,6 @@ fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<S
     let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
     Ok(format!(
         "# Nothing was changed. Review this, then pipe it to: {}\n{later_databases}{text}",
-        super::screen::kubectl("apply -f -")
+        kubectl("apply -f -")
     ))
 }

@@ -8,10 +8,10 @@
 use super::{
     KubeSession,
     change::{applied_by, change},
+    conditions::condition,
     names,
     screen::wrapped,
     session::in_words,
-    status::condition,
 };
 use crate::{
     api::{

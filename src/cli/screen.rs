@@ -33,14 +33,15 @@ static KUBECTL_OPTIONS: OnceLock<String> = OnceLock::new();
 /// Every command that is suggested from now on gets these options. Without them, it would act on
 /// another cluster.
 pub fn set_kubectl_options(options: &[String]) {
-    let for_shell = |option: &String| match option
-        .chars()
-        .all(|c| c.is_alphanumeric() || "-_=./:@".contains(c))
-    {
-        true => format!("{option} "),
-        false => format!("'{}' ", option.replace('\'', r"'\''")),
-    };
-    KUBECTL_OPTIONS.get_or_init(|| options.iter().map(for_shell).collect());
+    KUBECTL_OPTIONS.get_or_init(|| options.iter().map(|it| shell_word(it) + " ").collect());
+}
+
+/// Text as one word for a POSIX shell.
+pub fn shell_word(text: &str) -> String {
+    match text.chars().all(|c| c.is_alphanumeric() || "-_=./:@".contains(c)) {
+        true => text.into(),
+        false => format!("'{}'", text.replace('\'', r"'\''")),
+    }
 }
 
 /// A command to suggest. kubectl finds a plugin only if no option stands before its name.
@@ -54,13 +55,18 @@ pub fn kubectl(arguments: &str) -> String {
     }
 }
 
+/// A whole command line, for the cluster that the person has chosen.
+pub fn command(line: &str) -> String {
+    printable(&line.strip_prefix("kubectl ").map_or_else(|| line.into(), kubectl))
+}
+
 /// Keeps each command on one line, so that it can be copied.
 fn with_firm_commands(text: &str) -> String {
     let mut parts = text.split("kubectl ");
     let mut out = parts.next().unwrap_or_default().to_string();
     for part in parts {
         let end = part
-            .find([';', ',', ')', '"'])
+            .find([';', ',', ')', '"', '`'])
             .into_iter()
             .chain(part.find(". "))
             .min()

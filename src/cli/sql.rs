@@ -127,6 +127,7 @@ pub fn run(
     cluster: &Cluster,
     place: &SqlcmdHost,
     read: bool,
+    database: Option<&str>,
     query: Option<&str>,
 ) -> Result<bool, String> {
     let pipe = format!("/tmp/quorate-{}-{}", std::process::id(), Timestamp::now().as_millisecond());
@@ -156,17 +157,25 @@ pub fn run(
         None if typed => &["--stdin", "--tty"],
         None => &["--stdin"],
     };
-    let ended = exec(flags, TAKE).args(arguments(read, typed, query)).status().map_err(absent);
+    let ended =
+        exec(flags, TAKE).args(arguments(read, typed, database, query)).status().map_err(absent);
     let _ = giver.kill();
     let _ = giver.wait();
     Ok(ended?.success())
 }
 
 /// The arguments of `sqlcmd`. Unless a person types, it ends at the first error.
-fn arguments(read: bool, typed: bool, query: Option<&str>) -> Vec<&str> {
+fn arguments<'a>(
+    read: bool,
+    typed: bool,
+    database: Option<&'a str>,
+    query: Option<&'a str>,
+) -> Vec<&'a str> {
     let mut arguments = vec!["-S", "localhost", "-C", "-I", "-U", name::ADMIN];
     // The newer sqlcmd, which is written in Go, refuses -K without a database.
-    arguments.extend(["-K", "ReadOnly", "-d", "master"].into_iter().filter(|_| read));
+    let database = database.or(read.then_some("master"));
+    arguments.extend(["-K", "ReadOnly"].into_iter().filter(|_| read));
+    arguments.extend(database.into_iter().flat_map(|database| ["-d", database]));
     arguments.extend((!typed).then_some("-b"));
     arguments.extend(query.into_iter().flat_map(|query| ["-Q", query]));
     arguments
@@ -198,9 +207,10 @@ mod tests {
     #[test]
     fn a_query_ends_at_its_first_error_and_a_person_may_go_on() {
         let common = "-S localhost -C -I -U quorate_admin";
-        assert_eq!(arguments(false, true, None).join(" "), common);
+        assert_eq!(arguments(false, true, None, None).join(" "), common);
+        assert_eq!(arguments(false, true, Some("a"), None).join(" "), format!("{common} -d a"));
         assert_eq!(
-            arguments(true, false, Some("SELECT 1")).join(" "),
+            arguments(true, false, None, Some("SELECT 1")).join(" "),
             format!("{common} -K ReadOnly -d master -b -Q SELECT 1")
         );
     }

@@ -2,8 +2,10 @@
 
 use super::{
     KubeSession,
+    conditions::{condition, is_current, trouble},
+    diagnosis::{self, OperatorState, SCREEN_HEIGHT},
     names::{self, CommandEffect, FoundGroup},
-    operator::{Leader, SYSTEM, leader},
+    operator::{Leader, leader},
     screen::{ago, printable, wrapped},
     session::in_words,
     upgrade_screen,
@@ -11,11 +13,11 @@ use super::{
 use crate::{
     api::{
         AvailabilityGroup,
-        condition::{holds, is_true},
-        v1alpha1::AvailabilityGroupStatus,
+        condition::is_true,
+        v1alpha1::{AvailabilityGroupStatus, status::Warning},
     },
     decide::Reason,
-    model::{GroupRole, condition::ConditionType, stage_fence::StageState, status::ReplicaStatus},
+    model::{condition::ConditionType, diagnosis::Diagnosis, status::ReplicaStatus},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::{Api, ResourceExt as _, api::ListParams};
@@ -28,16 +30,21 @@ use std::{
 /// Describes one group, or lists the groups of the namespace if none is named.
 pub async fn status(session: KubeSession, group: Option<String>) -> Result<String, String> {
     let now = Timestamp::now();
-    let head = silence(&session, now).await;
+    let operator = operator_state(&session, now).await;
     if let Some(argument) = group {
         let (note, group) = find_noted(&session, &argument).await?;
         let describe = |upgrade: &_| upgrade_screen::screen(upgrade, now);
-        let upgrades = upgrade_screen::of_group(&session, &group, describe).await;
-        return Ok(format!("{head}{note}{}{upgrades}", screen(&group, now)));
+        let upgrades = match diagnosis::of(&group).outage {
+            true => String::new(),
+            false => upgrade_screen::of_group(&session, &group, describe).await,
+        };
+        let height = SCREEN_HEIGHT.saturating_sub(note.lines().count());
+        return Ok(format!("{}{note}{upgrades}", sized_screen(&group, &operator, now, height)));
     }
+    let head = operator.warning(now);
     let all = session.api().list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
     let one = |group: &AvailabilityGroup| {
-        wrapped("", &format!("{}: {}", group.name_any(), summary(group)))
+        wrapped("", &format!("{}: {}", group.name_any(), summary(group, now)))
     };
     let all: String = all.items.iter().map(one).collect();
     Ok(if all.is_empty() {
@@ -59,7 +66,8 @@ pub(super) async fn find_noted(
 
 /// Lists the groups of all namespaces.
 pub async fn everywhere(session: KubeSession) -> Result<String, String> {
-    let head = silence(&session, Timestamp::now()).await;
+    let now = Timestamp::now();
+    let head = silence(&session, now).await;
     let all = Api::all(session.client)
         .list(&ListParams::default())
         .await
@@ -71,7 +79,7 @@ pub async fn everywhere(session: KubeSession) -> Result<String, String> {
                 "{}/{}: {}",
                 group.namespace().unwrap_or_default(),
                 group.name_any(),
-                summary(group)
+                summary(group, now)
             ),
         )
     };
@@ -99,16 +107,15 @@ pub async fn watch(status: impl AsyncFn() -> Result<String, String>) -> Result<S
 
 /// What has to be printed first if no operator runs, or if nobody knows. Empty if one runs.
 pub(super) async fn silence(session: &KubeSession, now: Timestamp) -> String {
-    let warning = match leader(session).await {
-        Ok(leader) if leader.runs(now) => return String::new(),
-        Ok(Leader { renewed, namespace, .. }) => format!(
-            "OPERATOR DOWN since {}. The status below is stale. Check its pods: kubectl get pods \
-             -n {namespace}",
-            ago(renewed, now)
-        ),
-        Err(why) => format!("OPERATOR STATE UNKNOWN: {why}. The status below may be stale"),
-    };
-    wrapped("", &warning)
+    operator_state(session, now).await.warning(now)
+}
+
+pub(super) async fn operator_state(session: &KubeSession, now: Timestamp) -> OperatorState {
+    match leader(session).await {
+        Ok(leader) if leader.runs(now) => OperatorState::Runs,
+        Ok(Leader { renewed, namespace, .. }) => OperatorState::Down { since: renewed, namespace },
+        Err(why) => OperatorState::Unknown(why),
+    }
 }
 
 /// Says so if no operator may be there to serve a request.
@@ -172,35 +179,46 @@ pub(super) const OBJECTS: [(ConditionType, &str); 3] = [
     (ConditionType::ReadOnlyRouting, "Readers"),
 ];
 
-/// Everything that matters now, with the reason first.
+/// Everything that matters now, with the diagnosis first.
 pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
+    sized_screen(group, &OperatorState::Runs, now, SCREEN_HEIGHT)
+}
+
+/// In an outage, only what fits into `height` lines follows the diagnosis.
+fn sized_screen(
+    group: &AvailabilityGroup,
+    operator: &OperatorState,
+    now: Timestamp,
+    height: usize,
+) -> String {
     let blank = AvailabilityGroupStatus::default();
     let status = group.status.as_ref().unwrap_or(&blank);
-    let mut out = wrapped("", &format!("{}: {}", group.name_any(), summary(group)));
-    if let Some([_, does, person]) =
-        trouble(status).and_then(|it| it.reason.parse().ok()).map(Reason::explained)
-    {
-        out += &wrapped("  Quorate: ", does);
-        out += &wrapped("  You: ", person);
+    let diagnosis = diagnosis::of(group);
+    let mut out = diagnosis::screen(group, operator, now, height);
+    if !diagnosis.outage {
+        let replicas = replicas(status) + &silent_replicas(status, &diagnosis, now);
+        return format!("{out}\n{replicas}\n{}", details(status, &diagnosis, now));
     }
-    out.push('\n');
-    out += &replicas(status, now);
-    out.push('\n');
-    let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
-    match condition(status, ConditionType::Available)
-        .map(|available| (holds(available), &available.message))
-    {
-        Some((Some(true), _)) if is_closed_stage(status) => {
-            line("Clients", "CANNOT WRITE: this is a stage");
+    for part in [in_progress(status, now), format!("\n{}", replicas(status))] {
+        if out.lines().count() + part.lines().count() <= height {
+            out += &part;
         }
-        Some((Some(true), _)) => line("Clients", "can write"),
-        Some((Some(false), why)) => line("Clients", &format!("CANNOT WRITE: {why}")),
-        _ => line("Clients", "write availability unknown"),
     }
-    match condition(status, ConditionType::FailoverReady) {
-        Some(ready) if is_true(ready) => line("Failover", &format!("ready: {}", ready.message)),
-        Some(ready) => line("Failover", &format!("NOT READY: {}", ready.message)),
-        None => line("Failover", "NONE: Quorate is not managing this group now"),
+    out
+}
+
+fn in_progress(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
+    let work = status.progress.iter().take(MAX_PROGRESS_LINES);
+    work.map(|work| wrapped("In progress    ", &progress(work, now))).collect()
+}
+
+fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timestamp) -> String {
+    let mut out = in_progress(status, now);
+    let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
+    if let Some(unready) = condition(status, ConditionType::FailoverReady).filter(|it| !is_true(it))
+        && !diagnosis.names(&unready.message)
+    {
+        line("No failover", &unready.message);
     }
     if let Some(quorum) = &status.quorum {
         line(
@@ -221,9 +239,6 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
                 last.kind.to_lowercase()
             ),
         );
-    }
-    for work in status.progress.iter().take(MAX_PROGRESS_LINES) {
-        line("In progress", &progress(work, now));
     }
     if let Some(found) = condition(status, ConditionType::Imported) {
         line("Import", &format!("{}: {}", found.reason, found.message));
@@ -268,60 +283,38 @@ pub fn screen(group: &AvailabilityGroup, now: Timestamp) -> String {
             line("Database", &format!("{}: {state}", database.name));
         }
     }
-    for warning in &status.warnings {
+    for warning in other_warnings(status, diagnosis) {
         line("Warning", &format!("{}: {}", warning.reason, warning.message));
     }
     out
 }
 
-/// A stage has a primary, but takes writes only once its upgrade has opened it.
-fn is_closed_stage(status: &AvailabilityGroupStatus) -> bool {
-    let claim = status.upgrade.as_ref();
-    let fence = claim.and_then(|claim| claim.stage_fence.as_ref());
-    status.role == Some(GroupRole::Stage)
-        && !claim.is_some_and(|claim| claim.switched)
-        && !fence.is_some_and(|fence| fence.state == StageState::Open)
-}
-
-pub(super) fn condition(
-    status: &AvailabilityGroupStatus,
-    kind: ConditionType,
-) -> Option<&Condition> {
-    crate::api::condition::find(&status.conditions, kind)
-}
-
-/// The condition that says what is wrong. A lost primary comes before everything else.
-pub(super) fn trouble(status: &AvailabilityGroupStatus) -> Option<&Condition> {
-    let blocked =
-        condition(status, ConditionType::FailoverBlocked).filter(|blocked| is_true(blocked));
-    blocked.or_else(|| condition(status, ConditionType::Ready).filter(|ready| !is_true(ready)))
-}
-
-/// Whether the status speaks of the present spec.
-pub(super) fn is_current(group: &AvailabilityGroup, ready: &Condition) -> bool {
-    ready.observed_generation == group.metadata.generation
+/// The warnings that the diagnosis does not speak of.
+pub(super) fn other_warnings<'a>(
+    status: &'a AvailabilityGroupStatus,
+    diagnosis: &Diagnosis,
+) -> impl Iterator<Item = &'a Warning> {
+    status.warnings.iter().filter(|warning| {
+        let causes = Diagnosis::of_message(&warning.message).causes;
+        !causes.iter().all(|cause| diagnosis.names(cause))
+    })
 }
 
 /// Whether the group is ready, and why not.
-pub(super) fn summary(group: &AvailabilityGroup) -> String {
+fn summary(group: &AvailabilityGroup, now: Timestamp) -> String {
     let status = group.status.as_ref();
     let Some(ready) = status.and_then(|status| condition(status, ConditionType::Ready)) else {
-        return format!(
-            "not reconciled yet; check that the operator is running: kubectl get pods -n {SYSTEM}"
-        );
+        return diagnosis::not_reconciled(group, now);
     };
-    let changed = match is_current(group, ready) {
-        true => "",
-        false => " (the latest spec change is not applied yet)",
-    };
+    let changed = if is_current(group, ready) { "" } else { diagnosis::NOT_APPLIED };
     match status.and_then(trouble) {
         Some(unready) => format!("NOT READY, {}: {}{changed}", unready.reason, unready.message),
         None => format!("ready, {}: {}{changed}", ready.reason, ready.message),
     }
 }
 
-/// A table of the replicas, and a line for each one that does not answer.
-fn replicas(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
+/// A table of the replicas.
+fn replicas(status: &AvailabilityGroupStatus) -> String {
     let width = status
         .replicas
         .iter()
@@ -358,12 +351,20 @@ fn replicas(status: &AvailabilityGroupStatus, now: Timestamp) -> String {
             "{name:<width$}  {role:<9}  {mode:<17}  {follows:<9}  {synced:<6}  {version}"
         );
     }
-    for replica in &status.replicas {
-        if let Some(why) = missing(replica, now) {
-            out += &wrapped("  ", &format!("{}: {why}", replica.name));
-        }
-    }
     out
+}
+
+/// A line for each replica that does not count, unless the diagnosis names it.
+fn silent_replicas(
+    status: &AvailabilityGroupStatus,
+    diagnosis: &Diagnosis,
+    now: Timestamp,
+) -> String {
+    let unnamed = status.replicas.iter().filter(|replica| !diagnosis.names(&replica.name));
+    let line = |replica: &ReplicaStatus| {
+        Some(wrapped("  ", &format!("{}: {}", replica.name, missing(replica, now)?)))
+    };
+    unnamed.filter_map(line).collect()
 }
 
 /// The replica that a person names.

@@ -1,63 +1,64 @@
-//! `kubectl quorate why`: one paragraph about what keeps a group from being ready and safe.
+//! `kubectl quorate why`: what keeps a group from being ready and safe, and what to do.
 
 use super::{
     KubeSession,
-    screen::{ago, wrapped},
-    status::{OBJECTS, condition, find_noted, is_current, silence, summary, trouble},
+    conditions::{condition, is_current, trouble},
+    diagnosis::{self, OperatorState, SCREEN_HEIGHT},
+    screen::wrapped,
+    status::{OBJECTS, find_noted, operator_state, other_warnings},
     upgrade_screen,
 };
 use crate::{
     api::{AvailabilityGroup, condition::is_true, v1alpha1::AvailabilityGroupStatus},
-    decide::Reason,
-    model::condition::ConditionType,
+    model::{condition::ConditionType, diagnosis::Diagnosis},
 };
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt as _;
 
-/// The paragraph, and whether all is well.
+/// The text, and whether all is well.
 pub async fn why(session: KubeSession, name: &str) -> Result<(String, bool), String> {
     let now = Timestamp::now();
-    let head = silence(&session, now).await;
+    let operator = operator_state(&session, now).await;
     let (note, group) = find_noted(&session, name).await?;
-    let (text, is_well) = paragraph(&group, now);
-    let upgrades = upgrade_screen::of_group(&session, &group, upgrade_screen::paragraph).await;
-    let runs = head.is_empty();
-    Ok((format!("{head}{note}{text}{upgrades}"), is_well && runs))
+    let height = SCREEN_HEIGHT.saturating_sub(note.lines().count());
+    let (text, is_well) = sized_paragraph(&group, &operator, now, height);
+    let upgrades = match diagnosis::of(&group).outage {
+        true => String::new(),
+        false => upgrade_screen::of_group(&session, &group, upgrade_screen::paragraph).await,
+    };
+    Ok((format!("{text}{note}{upgrades}"), is_well && operator == OperatorState::Runs))
 }
 
 /// What the status says. All is well if the group is ready and another replica would take over from
 /// the primary.
 pub fn paragraph(group: &AvailabilityGroup, now: Timestamp) -> (String, bool) {
-    let name = group.name_any();
-    let mut text = format!("{name}: {}", summary(group));
-    let found = group
-        .status
-        .as_ref()
-        .and_then(|status| Some((status, condition(status, ConditionType::Ready)?)));
-    let Some((status, ready)) = found else { return (wrapped("", &text), false) };
-    let trouble = trouble(status);
-    if let Some(shown) = trouble {
-        let what = if shown.type_ == ready.type_ { "Not ready" } else { "No primary" };
-        text += &format!(". {what} since {}", ago(shown.last_transition_time.0, now));
-    }
-    // A group that is ready may wait for a person, too.
-    let shown = trouble.unwrap_or(ready);
-    let others = other_problems(status);
-    if let Some(remedy) = shown.reason.parse().ok().and_then(Reason::remedy) {
-        text += &format!(". What to do: {remedy}");
-    }
-    let failover = condition(status, ConditionType::FailoverReady);
-    let can_fail_over = failover.is_some_and(is_true);
-    if trouble.is_none() && !can_fail_over {
-        let why = failover.map_or("", |failover| &failover.message);
-        let end = if text.ends_with('.') { "" } else { "." };
-        text += &format!("{end} If the primary failed now, no replica would take over: {why}");
-    }
-    (wrapped("", &text) + &others, trouble.is_none() && can_fail_over && is_current(group, ready))
+    sized_paragraph(group, &OperatorState::Runs, now, SCREEN_HEIGHT)
 }
 
-/// What may be wrong while a group is ready, in a paragraph each.
-fn other_problems(status: &AvailabilityGroupStatus) -> String {
+fn sized_paragraph(
+    group: &AvailabilityGroup,
+    operator: &OperatorState,
+    now: Timestamp,
+    height: usize,
+) -> (String, bool) {
+    let mut text = diagnosis::screen(group, operator, now, height);
+    let diagnosis = diagnosis::of(group);
+    let status = group.status.as_ref();
+    let found = status.and_then(|it| Some((it, condition(it, ConditionType::Ready)?)));
+    let Some((status, ready)) = found.filter(|_| !diagnosis.outage) else { return (text, false) };
+    let is_ready = trouble(status).is_none();
+    let failover = condition(status, ConditionType::FailoverReady);
+    let can_fail_over = failover.is_some_and(is_true);
+    if is_ready && !can_fail_over {
+        let why = failover.map_or("", |failover| &failover.message);
+        text +=
+            &wrapped("", &format!("If the primary failed now, no replica would take over: {why}"));
+    }
+    text += &other_problems(status, &diagnosis);
+    (text, is_ready && can_fail_over && is_current(group, ready))
+}
+
+/// What else is wrong, in a paragraph each. Their advice waits until the remedy above is done.
+fn other_problems(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis) -> String {
     let parts = [
         (ConditionType::Recoverable, "Backups"),
         (ConditionType::Proven, "Drill"),
@@ -65,19 +66,22 @@ fn other_problems(status: &AvailabilityGroupStatus) -> String {
     ];
     let unmet = parts.into_iter().chain(OBJECTS).filter_map(|(kind, name)| {
         let unmet = condition(status, kind).filter(|it| !is_true(it))?;
-        Some(format!("{name}, {}: {}", unmet.reason, unmet.message))
+        Some((format!("{name}, {}", unmet.reason), &unmet.message))
     });
-    let warnings = status
-        .warnings
-        .iter()
-        .map(|warning| format!("Warning {}: {}", warning.reason, warning.message));
-    unmet.chain(warnings).map(|text| wrapped("", &text)).collect()
+    let warnings = other_warnings(status, diagnosis)
+        .map(|warning| (format!("Warning {}", warning.reason), &warning.message));
+    let paragraph = |(head, message): (String, &String)| {
+        let mut problem = Diagnosis::of_message(message);
+        problem.remedy.take_if(|_| diagnosis.remedy.is_some());
+        wrapped("", &format!("{head}: {problem}"))
+    };
+    unmet.chain(warnings).map(paragraph).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::condition::condition;
+    use crate::{api::condition::condition, decide::Reason};
     use serde_json::json;
 
     #[test]

@@ -61,7 +61,7 @@ pub(super) fn fitted(wanted: &Value, live: &Value) -> Value {
     fitted
 }
 
-/// Whether the claim templates need another storage class, or other labels or annotations.
+/// Whether the claim templates need another storage class or size, or other labels or annotations.
 /// Kubernetes does not allow that change: the StatefulSet has to be re-created, and then takes over
 /// the pods of the old one. Values that did not come from the spec make no difference.
 pub(super) fn makes_other_claims(wanted: &Value, live: &Value) -> bool {
@@ -70,11 +70,13 @@ pub(super) fn makes_other_claims(wanted: &Value, live: &Value) -> bool {
     let removed = metadata::removed(&field(live, "/metadata"), &field(wanted, "/metadata"));
     let differs = |(wanted, live)| {
         let class = |claim| field(claim, "/spec/storageClassName");
+        let size = |claim| quantity(&field(claim, "/spec/resources/requests/storage"));
         let [new, old] = [wanted, live].map(|claim| field(claim, "/metadata"));
         // Templates of format 3 lack the list of keys, which is no reason to re-create them.
         let patch = metadata::patch(&old, &new);
         let mut changed = patch.values().filter_map(Value::as_object).flat_map(|it| it.keys());
         !class(wanted).is_null() && class(wanted) != class(live)
+            || size(wanted).zip(size(live)).is_some_and(|(new, old)| new != old)
             || changed.any(|key| key != FROM_SPEC)
             || removed.iter().any(|(map, key)| old.get(map).and_then(|it| it.get(key)).is_some())
     };

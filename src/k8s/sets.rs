@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_is_recreated_for_another_class_or_more_labels_of_its_claims_alone() {
+    fn a_set_is_recreated_for_another_class_or_size_or_more_labels_of_its_claims() {
         let with = |field: &str, value: Value| {
             let mut set = set("20Gi", "q:1");
             set["spec"]["volumeClaimTemplates"][0][field] = value;
@@ -264,7 +264,7 @@ mod tests {
             (&class("gp3"), &plain, true),
             (&class("gp3"), &class("gp2"), true),
             (&labels(json!({ "team": "shop" })), &plain, true),
-            (&larger, &plain, false),
+            (&larger, &plain, true),
             // A policy of the cluster may have written these.
             (&plain, &class("gp2"), false),
             (&plain, &labels(json!({ "team": "shop" })), false),

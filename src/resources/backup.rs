@@ -148,7 +148,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         password_file: format!("{PASSWORDS}/{key}"),
     };
     let (login, secret, keys, instances) = match task {
-        PodTask::Stream(_) | PodTask::Once { .. } => {
+        PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => {
             let all = with_data(group).map(|name| instance(group.host(name), PASSWORD));
             (LOGIN, login_secret(&group.name), vec![PASSWORD], all.collect())
         }
@@ -224,7 +224,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     let (order, passwords) = order(group, store, task);
     let settings = settings(group);
     let arguments: &[&str] = match task {
-        PodTask::Stream(_) | PodTask::Once { .. } => &["pod", "backup"],
+        PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => &["pod", "backup"],
         PodTask::Restore(_) | PodTask::Import(_) | PodTask::Drill { .. } => &["pod", "restore"],
     };
     let mut mounts = vec![
@@ -244,7 +244,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     }
     // Only a drill gets private keys.
     let (certificates, keys) = match task {
-        PodTask::Stream(_) | PodTask::Once { .. } => {
+        PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => {
             (order.encrypts_with.as_slice(), PUBLIC_KEYS.to_vec())
         }
         PodTask::Drill { .. } => {

@@ -146,7 +146,10 @@ pub fn secret(
         ("mssql-python", address.mssql_python()),
     ];
     let data = BTreeMap::from(data.map(|(key, value)| (key, ByteString(value.into_bytes()))));
-    merged(own_secret(group, &wanted.name), json!({ "type": TYPE, "data": data }))
+    let mut group = group.clone();
+    group.pods.labels.extend(wanted.labels.clone());
+    group.pods.annotations.extend(wanted.annotations.clone());
+    merged(own_secret(&group, &wanted.name), json!({ "type": TYPE, "data": data }))
 }
 
 #[cfg(test)]

@@ -345,7 +345,12 @@ fn no_two_services_have_the_same_selector_wherever_they_lead() {
 fn windows_pods_get_whole_host_names() {
     let mut group = group();
     let login = crate::model::LoginName::new("shop").unwrap();
-    let wanted = crate::model::group::ConnectionSecret { name: "a".into(), database: "b".into() };
+    let wanted = crate::model::group::ConnectionSecret {
+        name: "a".into(),
+        database: "b".into(),
+        labels: [].into(),
+        annotations: [].into(),
+    };
     for (is_full, host) in
         [(false, "orders-rw.shop.svc"), (true, "orders-rw.shop.svc.cluster.local")]
     {

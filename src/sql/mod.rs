@@ -14,6 +14,7 @@ mod facts;
 mod limits;
 pub mod managed;
 pub mod orphans;
+pub mod pages;
 pub mod position;
 pub mod probe;
 pub mod progress;

@@ -12,7 +12,7 @@ use super::{
     statement::{backup_login::IS_COMPLETE, clone::other_url, name, role::has_column},
 };
 use crate::{
-    decide::observation::{DatabaseUser, Diagnosis, Facts, LogBackup, Reported},
+    decide::observation::{DatabaseUser, Facts, LogBackup, Reported, ServerHealth},
     model::{DatabaseName, Group, GroupName, LoginName, ReplicaName, name::literal},
 };
 use std::{
@@ -339,13 +339,13 @@ pub const DIAGNOSTICS: &str = "EXEC sp_server_diagnostics;";
 
 /// The state of component `system`: 1 is clean, 2 a warning, 3 an error (SQL Server docs). `None`:
 /// it is unknown.
-pub fn read_diagnostics(answer: &[Vec<Row>]) -> Option<Diagnosis> {
+pub fn read_diagnostics(answer: &[Vec<Row>]) -> Option<ServerHealth> {
     let mut rows = answer.iter().flatten().map(Cells);
     let system =
         rows.find(|row| row.text("component_name").ok().flatten().as_deref() == Some("system"))?;
     match system.number("state").ok()?? {
-        1 | 2 => Some(Diagnosis::Clean),
-        3 => Some(Diagnosis::SystemError),
+        1 | 2 => Some(ServerHealth::Clean),
+        3 => Some(ServerHealth::SystemError),
         _ => None,
     }
 }

@@ -319,7 +319,7 @@ fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String>
         return fail("a paused group is touched");
     }
     let is_blocked = plan.reason.severity() == Severity::Blocked && observation.record.is_some();
-    if is_blocked && !plan.message.contains("To fix: ") {
+    if is_blocked && decide::report::report(observation, plan).diagnosis.remedy.is_none() {
         return fail("a refusal does not say what to do");
     }
     let Some(before) = &observation.record else {

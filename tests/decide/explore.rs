@@ -5,7 +5,7 @@
 
 use super::world::{Copy, Fate, World, group};
 use quorate_policy::{
-    decide::{Election, Plan, Step, observation::Diagnosis},
+    decide::{Election, Plan, Step, observation::ServerHealth},
     model::election::Process,
 };
 use standin::faults::FailoverEngine;
@@ -337,10 +337,10 @@ fn if_a_stopped_endpoint_cut_nothing_two_replicas_would_acknowledge() {
 #[test]
 fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
     let symptoms = [
-        (Diagnosis::Unanswered, false, false),
-        (Diagnosis::SystemError, false, false),
-        (Diagnosis::SystemError, true, false),
-        (Diagnosis::Unanswered, true, true),
+        (ServerHealth::Unanswered, false, false),
+        (ServerHealth::SystemError, false, false),
+        (ServerHealth::SystemError, true, false),
+        (ServerHealth::Unanswered, true, true),
     ];
     for (row, (synchronous, witness, quorum)) in
         [(3, false, 1), (3, false, 0), (2, true, 0)].into_iter().enumerate()
@@ -362,7 +362,7 @@ fn replacing_an_unhealthy_primary_keeps_the_rules_within_the_bounds() {
             primary.diagnosis = Some(diagnosis);
             primary.keeps_its_role = keeps_its_role;
             primary.holds_partners = holds_partners;
-            primary.unreachable = diagnosis == Diagnosis::Unanswered;
+            primary.unreachable = diagnosis == ServerHealth::Unanswered;
             let end = world.clock + Duration::from_secs(60);
             let mut before = None;
             while world.recorded() == "orders-0" || world.state() != "Settled" {

@@ -45,7 +45,7 @@ fn the_last_replica_is_promoted_when_a_person_accepts_data_loss_and_the_others_c
     assert!(well, "{message}");
     assert!(
         message.contains("orders-1 at 1:")
-            && message.contains("not seen: orders-0 (unreachable since"),
+            && message.contains("not seen: orders-0 and orders-2 (unreachable since"),
         "{message}"
     );
     assert_eq!(

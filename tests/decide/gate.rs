@@ -42,6 +42,7 @@ fn answer(number: i64) -> Vote {
         start: Start::Running,
         log: BTreeMap::from([(DatabaseName::new("orders").unwrap(), 100)]),
         redo_queue: 0,
+        page_damage: Default::default(),
     }
 }
 

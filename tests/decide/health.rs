@@ -6,7 +6,7 @@ use quorate_policy::decide::observation::Work;
 use quorate_policy::{
     decide::{
         Election, Observation, Reason, Step, decide,
-        observation::{Diagnosis, Facts, Failing, Probe, Replica, Unasked},
+        observation::{Facts, Failing, Probe, Replica, ServerHealth, Unasked},
         report::{Condition, report},
     },
     model::{FailoverMode, Management, condition::ConditionType},
@@ -42,12 +42,12 @@ fn suspect(observation: &mut Observation) {
 }
 
 fn system_error(observation: &mut Observation) {
-    replica(observation, 0).health.diagnosis = Some(Diagnosis::SystemError);
+    replica(observation, 0).health.diagnosis = Some(ServerHealth::SystemError);
 }
 
 fn hung(observation: &mut Observation) {
     replica(observation, 0).probe = Probe::silent("no answer");
-    replica(observation, 0).health.diagnosis = Some(Diagnosis::Unanswered);
+    replica(observation, 0).health.diagnosis = Some(ServerHealth::Unanswered);
 }
 
 fn recorded(observation: &Observation) -> Option<Election> {

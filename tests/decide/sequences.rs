@@ -10,7 +10,7 @@ use super::{
     world::{Instance, World, group},
 };
 use quorate_policy::{
-    decide::{Plan, Reason, decide, reason::Severity},
+    decide::{Plan, Reason, decide, reason::Severity, report::report},
     model::{FailoverMode, ReplicaName},
 };
 use standin::faults::FailoverEngine;
@@ -187,7 +187,7 @@ impl Run {
         loop {
             let plan = self.pass()?;
             let asks = [Severity::Blocked, Severity::Stalled].contains(&plan.reason.severity())
-                && plan.message.contains("To fix");
+                && report(&self.world.observe(), &plan).diagnosis.remedy.is_some();
             // Only the status knows whom an election that was never settled has promoted.
             let is_forgotten = has_lost_status && plan.reason == Reason::FollowerNotRecorded;
             if plan.reason == Reason::Healthy || asks && (has_lost_volumes || is_forgotten) {

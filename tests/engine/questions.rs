@@ -12,7 +12,8 @@ use crate::{
     routing::readers_are_redirected,
     single::{
         closing_catalog, elliptic_curve, express_has_groups, format_1_is_migrated, look_takes,
-        own_permission_is_seen, restoring_is_seen, subject_of_a_certificate, volume_is_seen,
+        own_permission_is_seen, pages_are_seen, restoring_is_seen, subject_of_a_certificate,
+        volume_is_seen,
     },
 };
 use futures::{FutureExt, future::BoxFuture};
@@ -158,6 +159,8 @@ questions! { QUESTIONS;
         "`src/sql/probe.rs`: else a copy that is being made counts as missing" => restoring_is_seen;
     "Does the login that looks see how much space the volume of master has left?" yes,
         "`free_bytes`; `src/policy/decide/rollout/image.rs`: else an update begins on a full volume" => volume_is_seen;
+    "Can the login that looks read the suspect pages and the repairs of a secondary?" yes,
+        "`src/sql/pages.rs`: else condition PagesIntact is Unknown" => pages_are_seen;
     "Does a primary redirect a client with ApplicationIntent=ReadOnly that came by no listener?" either,
         "`docs/reference/limits.md`: if so, one connection string could serve writers and readers" => readers_are_redirected;
     "Does an instance take an elliptic-curve key for TLS?" yes,

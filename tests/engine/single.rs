@@ -6,7 +6,7 @@ use crate::{
 };
 use quorate::{
     decide::Step,
-    sql::{RunAs, script::MAY_BEGIN, space, statement::name},
+    sql::{RunAs, pages, script::MAY_BEGIN, space, statement::name},
 };
 use std::time::Duration;
 
@@ -94,6 +94,11 @@ pub async fn volume_is_seen(instances: &Instances) -> Found {
     let seen = instances.text_as(RunAs::Look.name(), 0, &sql).await?.unwrap_or_default();
     let is_seen = seen.starts_with(|c| matches!(c, '1'..='9'));
     yes_or_no(is_seen, format!("{seen} bytes; compare that with df /var/opt/mssql"))
+}
+
+pub async fn pages_are_seen(instances: &Instances) -> Found {
+    let seen = instances.text_as(RunAs::Look.name(), 1, pages::QUERY).await;
+    yes_or_no(seen == Ok(Some("shop".into())), format!("{seen:?}"))
 }
 
 /// Asks the fourth instance, if there is one: its certificate has an elliptic-curve key.

@@ -62,7 +62,7 @@ const FREE: &[&str] = &[
     // The namespace's own quotas and policies judge the pods and claims.
     "pod.affinity.* pod.tolerations.* pod.topologySpreadConstraints.* pod.nodeSelector \
      pod.priorityClassName",
-    "pod.annotations pod.labels metadata.annotations metadata.labels resources.limits \
+    "logins.connectionSecretMetadata.* pod.annotations pod.labels metadata.annotations metadata.labels resources.limits \
      resources.requests",
     "storage.size storage.maxSize storage.log.size storage.log.maxSize storage.storageClassName",
     // Settings of the group's own instances, and of Quorate's work on them.

@@ -38,7 +38,8 @@ async fn too_few_answers_are_told_within_a_second() {
     let node = stage.node_of("orders-2").unwrap();
     stage.node_off(&node);
     stage.pass(seconds(20)).await;
-    told_within_a_second(&stage, "TooFewAnswers", "To fix: start a missing replica").await;
+    told_within_a_second(&stage, "TooFewAnswers", "To fix: wait for orders-0, orders-2 to answer")
+        .await;
     let told = stage.group()["status"]["conditions"].to_string();
     stage.check(told.contains("1 of 2 sequence numbers seen (orders-1 at "), &told);
     stage.check(told.contains("orders-2 (unreachable since "), &told);
@@ -51,7 +52,8 @@ async fn a_failover_that_is_left_to_people_is_told_within_a_second() {
     let stage =
         Stage::ready(Setup::new(112).spec(|spec| spec["failover"] = json!({ "mode": "Manual" })))
             .await;
-    told_within_a_second(&stage, "ManualFailoverOnly", "apply a Planned Failover").await;
+    told_within_a_second(&stage, "ManualFailoverOnly", "`kubectl quorate failover orders -n shop`")
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -63,7 +65,7 @@ async fn a_second_failover_within_the_interval_is_told_within_a_second() {
         .await;
     stage.becomes_ready().await;
     stage.pass(Duration::from_secs(5)).await;
-    told_within_a_second(&stage, "AntiFlap", "wait, or apply a Planned Failover").await;
+    told_within_a_second(&stage, "AntiFlap", "`kubectl quorate failover orders -n shop`").await;
     stage.ends_well(seconds(120), vec![]).await;
 }
 

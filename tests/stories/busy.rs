@@ -97,7 +97,7 @@ async fn the_status_says_how_an_idle_copy_gets_its_log_while_nobody_can_write() 
     assert!(stage.kill("orders-2"));
     stage.pass(seconds(60)).await;
     let message = stage.message("Available");
-    stage.check(message.starts_with("0 synchronized secondaries, commit quorum 1"), &message);
+    stage.check(message.contains("0 synchronized secondaries, commit quorum 1"), &message);
     let (_, statements) =
         message.split_once("in one batch: ").unwrap_or_else(|| stage.fail(&message));
     let person = stage.connection("person", "orders-rw.shop.svc").in_master();

@@ -27,7 +27,9 @@ fn person(stage: &Stage) -> KubeSession {
 
 /// Checks that a text fits on a screen.
 fn fits(stage: &Stage, text: &str) {
-    let long: Vec<_> = text.lines().filter(|line| line.chars().count() > 80).collect();
+    // A command is not wrapped, so that it can be pasted.
+    let prose = text.lines().filter(|line| !line.starts_with("    kubectl "));
+    let long: Vec<_> = prose.filter(|line| line.chars().count() > 80).collect();
     stage.check(long.is_empty(), &format!("too long: {long:?}"));
 }
 
@@ -78,17 +80,22 @@ async fn a_screen_says_first_whether_a_group_is_well_and_else_what_to_do() {
     let stage = Stage::ready(Setup::new(961)).await;
     let text = shown(&stage);
     stage.check(
-        text.starts_with("orders: ready, Healthy: orders-0 is primary") && !text.contains("You:"),
+        text.starts_with("Clients        can write and read\nFailover       ready")
+            && text.contains("orders: ready, Healthy: orders-0 is primary")
+            && !text.contains("To fix"),
         &text,
     );
     let node = stage.node_of("orders-2").unwrap();
     stage.node_off(&node);
-    let is_told = |stage: &Stage| shown(stage).starts_with("orders: NOT READY, ReplicaDown: ");
+    let is_told = |stage: &Stage| shown(stage).contains("orders: NOT READY, ReplicaDown, ");
     stage.until("it is told", seconds(60), is_told).await;
     stage.pass(seconds(300)).await;
     let text = shown(&stage);
-    stage.check(text.contains("Clients        can write") && text.contains("You: "), &text);
-    stage.check(text.contains("orders-2: unreachable since") && text.contains("min ago"), &text);
+    stage.check(
+        text.contains("Clients        can write") && text.contains("To fix: start node"),
+        &text,
+    );
+    stage.check(text.contains("- orders-2 is unreachable") && text.contains("min ago"), &text);
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,7 +108,7 @@ async fn a_screen_says_that_clients_cannot_write_and_which_replica_to_start() {
     stage.until("it is told", seconds(120), is_told).await;
     let text = shown(&stage);
     stage.check(
-        text.starts_with("orders: NOT READY, ") && text.contains("Clients        CANNOT WRITE: "),
+        text.starts_with("Clients        CANNOT WRITE") && text.contains("orders: NOT READY, "),
         &text,
     );
 }
@@ -171,17 +178,14 @@ async fn why_says_what_is_in_the_way_since_when_and_what_to_do() {
     let stage = Stage::ready(Setup::new(964)).await;
     stage.until("another replica would take over", seconds(60), |stage| why(stage).1).await;
     let (text, _) = why(&stage);
-    stage
-        .check(text.starts_with("orders: ready, Healthy: ") && !text.contains("What to do"), &text);
+    stage.check(text.contains("orders: ready, Healthy: ") && !text.contains("To fix"), &text);
     stage.node_off(&stage.node_of("orders-2").unwrap());
-    stage
-        .until("it is told", seconds(60), |stage| why(stage).0.contains("NOT READY, ReplicaDown: "))
-        .await;
+    stage.until("it is told", seconds(60), |stage| why(stage).0.contains("To fix")).await;
     let (text, is_well) = why(&stage);
     stage.check(
         !is_well
-            && text.contains(". Not ready since ")
-            && text.contains(" What to do: Check its pod"),
+            && text.contains("NOT READY, ReplicaDown, since ")
+            && text.contains(" To fix: start node "),
         &text,
     );
 }
@@ -191,12 +195,10 @@ async fn why_says_that_a_paused_group_has_no_failover() {
     let stage = Stage::ready(Setup::new(965)).await;
     stage.change(|spec| spec["paused"] = true.into());
     stage
-        .until("it is told", seconds(60), |stage| {
-            why(stage).0.starts_with("orders: ready, Paused: ")
-        })
+        .until("it is told", seconds(60), |stage| why(stage).0.contains("orders: ready, Paused"))
         .await;
     let (text, is_well) = why(&stage);
-    stage.check(!is_well && text.contains("What to do: Set `spec.paused` to false"), &text);
+    stage.check(!is_well && text.contains("kubectl quorate resume orders -n shop"), &text);
     stage.check(
         text.contains("If the primary failed now, no replica would take over: spec.paused is true"),
         &text,

@@ -168,3 +168,27 @@ async fn the_database_stays_when_another_is_listed_first_and_the_password_when_t
     let running = stage.connection_as("app", "orders-rw.shop.svc", "shop", &password);
     running.run("SELECT 1").await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn its_own_annotations_reach_no_other_secret_and_last_through_a_rotation() {
+    let metadata = json!({ "labels": { "copy": "yes" }, "annotations": { "reflect": "true" } });
+    let setup =
+        with_secret(9_119).spec(|spec| spec["logins"][0]["connectionSecretMetadata"] = metadata);
+    let stage = Stage::ready(setup).await;
+    let marked = |stage: &Stage| -> Vec<Value> {
+        let secrets = stage.plane.api.all("secrets", "shop").into_iter();
+        let metadata = secrets.map(|it| it["metadata"].clone());
+        let is_marked =
+            |it: &Value| it["annotations"]["reflect"] == "true" && it["labels"]["copy"] == "yes";
+        metadata.filter(is_marked).map(|it| it["name"].clone()).collect()
+    };
+    assert_eq!(marked(&stage), ["app"]);
+    let old = key(&stage, "password");
+    stage.plane.api.remove("person", "secrets", "shop", "app", None);
+    has_password(&stage, |new| new != old).await;
+    assert_eq!(marked(&stage), ["app"]);
+    stage.change(|spec| {
+        drop(spec["logins"][0].as_object_mut().unwrap().remove("connectionSecretMetadata"))
+    });
+    stage.until("they are gone", seconds(30), |stage| marked(stage).is_empty()).await;
+}

@@ -52,7 +52,7 @@ async fn forced(stage: &Stage, resume: bool) {
     let last = stage.group()["status"]["lastFailover"].clone();
     let told = last["evidence"].as_str().unwrap_or_default();
     stage.check(
-        last["kind"] == "Forced" && told.contains("not seen: orders-0 (unreachable since"),
+        last["kind"] == "Forced" && told.contains("not seen: orders-0 (unreachable"),
         &last.to_string(),
     );
     stage.check(told.contains("orders log ends at 37"), told);
@@ -216,8 +216,7 @@ async fn replicas_left_behind_with_a_higher_number_wait_for_a_person_who_is_told
     nodes.iter().for_each(|node| stage.node_on(node));
     stage.pass(seconds(600)).await;
     let told = stage.group()["status"]["conditions"].to_string();
-    let wanted = "save its data (snapshot the volume), then run DROP AVAILABILITY GROUP [orders] \
-                  and DROP DATABASE there";
+    let wanted = "rebuild orders-0 on new volumes, which discards what only it has of orders";
     stage.check(!stage.is_ready() && told.contains(wanted), &told);
     stage.check(
         stage.events("RejoiningFromScratch").is_empty(),

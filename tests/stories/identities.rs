@@ -167,7 +167,8 @@ async fn a_volume_that_was_reverted_in_place_is_promoted_only_by_force() {
     stage.replace_pod("orders-1", Volumes::Reverted(&snapshot));
     stage.pass(seconds(60)).await;
     let message = stage.message("FailoverBlocked");
-    let is_named = message.contains("orders-1 (its volume is older") && message.contains("Forced");
+    let is_named =
+        message.contains("orders-1 (its volume is older") && message.contains("quorate force");
     stage.check(is_named && stage.routed() == "orders-0", &message);
     stage.node_on(&node);
     stage.ends_well(seconds(240), vec![stage.client(3, OFTEN)]).await;

@@ -192,14 +192,14 @@ fn set(size: &str, prepare: &str, server: &str) -> serde_json::Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_image_of_the_operator_is_a_new_template_and_a_larger_volume_is_none() {
+async fn a_new_image_is_a_new_template_and_another_spelling_of_a_size_is_none() {
     let plane = ControlPlane::start(7);
     let kube = door(&plane).await;
     kube.apply(&set("20480Mi", "q:1", "s:1")).await.unwrap();
     assert!(writes(&plane, kube.apply(&set("20480Mi", "q:2", "s:1"))).await);
-    assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:1"))).await);
-    assert!(writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
-    assert!(!writes(&plane, kube.apply(&set("30Gi", "q:2", "s:2"))).await);
+    assert!(!writes(&plane, kube.apply(&set("20Gi", "q:2", "s:1"))).await);
+    assert!(writes(&plane, kube.apply(&set("20Gi", "q:2", "s:2"))).await);
+    assert!(!writes(&plane, kube.apply(&set("20Gi", "q:2", "s:2"))).await);
 }
 
 #[tokio::test(start_paused = true)]

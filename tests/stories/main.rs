@@ -43,6 +43,7 @@ mod metrics;
 mod mistakes;
 mod nodes;
 mod objects;
+mod on_call;
 mod operator;
 mod operators;
 mod optional;

@@ -36,7 +36,10 @@ fn in_place() -> Value {
         },
         "logins": [
             { "name": "shop", "connectionSecret": "shop", "databases": databases },
-            { "name": "report", "connectionSecret": "report", "passwordSecret": password },
+            {
+                "name": "report", "connectionSecret": "report", "passwordSecret": password,
+                "connectionSecretMetadata": { "labels": { "team": "bi" }, "annotations": { "note": "bi" } },
+            },
         ],
         "failover": {
             "mode": "Manual", "healthCheckLevel": "Database", "healthCheckTimeoutSeconds": 40,

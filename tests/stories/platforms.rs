@@ -121,8 +121,8 @@ async fn a_replica_on_a_lost_node_is_told_with_the_way_out_and_is_nobodys_primar
     stage.until("no second primary", seconds(5), |stage| role(stage) == "unknown").await;
     stage.pass(seconds(180)).await;
     let told = stage.message("Ready");
-    stage.check(told.contains("orders-0 is unreachable since "), &told);
-    stage.check(told.contains(&format!(": node {node} is unreachable since ")), &told);
+    let cause = format!("orders-0 is unreachable: node {node} is unreachable since ");
+    stage.check(told.contains(&cause), &told);
     stage.check(
         told.contains(&format!("kubectl taint node {node} node.kubernetes.io/out-of-service")),
         &told,
@@ -143,7 +143,9 @@ async fn a_route_that_is_refused_is_told_at_once_and_keeps_no_replica_from_getti
     stage.check(stage.condition("Available") == told, "clients are refused");
     let message = stage.message("Ready");
     stage.check(
-        message.starts_with("orders-1 is primary, but clients cannot be routed to it: "),
+        message.starts_with(
+            "clients cannot write: orders-1 is primary, but clients cannot be routed to it: ",
+        ),
         &message,
     );
     stage.until("an event", seconds(1), |stage| stage.events("NotRouted").len() == 1).await;

@@ -91,7 +91,7 @@ async fn a_planned_failover_ends_the_wait_of_a_manual_group() {
             .await;
     stage.writes_rows(1).await;
     stage.kill("orders-0");
-    advises(&stage, "ManualFailoverOnly", "apply a Planned Failover").await;
+    advises(&stage, "ManualFailoverOnly", "kubectl quorate failover orders -n shop").await;
     stage.ask("now", "orders-1");
     heals(&stage).await;
 }
@@ -149,7 +149,7 @@ async fn the_old_primary_ends_the_wait_of_a_secondary_that_lacks_commits() {
     let node = stage.node_of("orders-0").unwrap();
     stage.node_off(&node);
     stage.heal_all();
-    advises(&stage, "NotSynchronized", "bring the old primary back").await;
+    advises(&stage, "NotSynchronized", "wait for orders-0 to answer").await;
     stage.node_on(&node);
     heals(&stage).await;
 }
@@ -169,7 +169,7 @@ async fn the_old_primary_ends_the_wait_of_secondaries_that_were_suspended() {
     stage.writes_rows(1).await;
     stage.node_off(&node);
     stage.start("operator");
-    advises(&stage, "EngineRefused", "bring the old primary back").await;
+    advises(&stage, "EngineRefused", "wait for orders-0 to answer").await;
     stage.node_on(&node);
     stage.until("a remedy", seconds(60), |it| it.message("Ready").contains("HADR RESUME")).await;
     for pod in ["orders-1", "orders-2"] {
@@ -189,7 +189,7 @@ async fn the_old_primary_ends_the_wait_of_replicas_that_were_not_seen_to_follow_
     });
     stage.node_off(&node);
     stage.start("operator");
-    advises(&stage, "FollowerNotRecorded", "bring the old primary back").await;
+    advises(&stage, "FollowerNotRecorded", "wait for orders-0 to answer").await;
     stage.node_on(&node);
     heals(&stage).await;
 }

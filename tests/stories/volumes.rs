@@ -134,8 +134,7 @@ async fn a_hibernated_group_names_the_claims_that_are_gone() {
     stage.pass(seconds(5)).await;
     assert!(says(&stage, "Ready", "VolumeMissing", 60).await.contains("spec.restoreFrom"));
     stage.change(|spec| spec["hibernate"] = false.into());
-    let is_named =
-        |stage: &Stage| stage.message("Ready").contains("no replica that answers has a database");
+    let is_named = |stage: &Stage| stage.message("Ready").contains("no replica has a database");
     stage.until("the loss is named", seconds(300), is_named).await;
 }
 

@@ -141,7 +141,7 @@ fn backup(validator: &mut Validator, spec: &spec::BackupPolicy, namespace: &str)
         "spec.backup.logIntervalSeconds",
         spec.log_interval_seconds,
         30..=3_600,
-        300,
+        crate::api::v1alpha1::backup::DEFAULT_LOG_INTERVAL_SECONDS,
     );
     let retention_days =
         validator.number("spec.backup.retentionDays", spec.retention_days, 1..=3_650, 14);

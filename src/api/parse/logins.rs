@@ -2,7 +2,7 @@
 
 use super::{names, validator::Validator};
 use crate::{
-    api::v1alpha1::{AvailabilityGroupSpec, availability_group as spec},
+    api::v1alpha1::{AvailabilityGroupSpec, availability_group as spec, pods::ObjectMetadata},
     model::{
         DatabaseName, GroupName, Login, LoginName, backup::LOGIN, backup_spec::login_secret,
         group::ConnectionSecret, name::is_same,
@@ -29,13 +29,20 @@ pub(super) fn logins(
             );
             continue;
         }
+        let field = format!("{at}.connectionSecretMetadata");
+        let is_used =
+            login.connection_secret_metadata.is_none() || login.connection_secret.is_some();
+        validator.require(is_used, &field, "needs connectionSecret", "set that, or remove this");
+        let spec_metadata = login.connection_secret_metadata.clone().unwrap_or_default();
+        names::labels(validator, &format!("{field}.labels"), &spec_metadata.labels);
         let connection = login.connection_secret.as_ref().map(|secret| {
             let field = format!("{at}.connectionSecret");
             check_connection(validator, &field, secret, group, &found);
             let databases = login.databases.iter().map(|it| &it.name);
             let database = databases.chain(spec.databases.iter().map(|it| &it.name)).next();
             let database = database.cloned().unwrap_or("master".into());
-            ConnectionSecret { name: secret.clone(), database }
+            let ObjectMetadata { labels, annotations } = spec_metadata;
+            ConnectionSecret { name: secret.clone(), database, labels, annotations }
         });
         let Some(password_secret) = password_secret(validator, &at, spec, login) else { continue };
         let databases = login_databases(validator, &at, spec, login);

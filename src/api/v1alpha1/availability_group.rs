@@ -436,6 +436,9 @@ pub struct Login {
     /// password, CA and connection strings. It is deleted when this field is removed. Default: none.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub connection_secret: Option<String>,
+    /// Labels and annotations for `connectionSecret` alone, such as those of a tool that copies
+    /// Secrets.
+    pub connection_secret_metadata: Option<ObjectMetadata>,
     /// Databases in which the login has a user, and its roles there. Removing an entry does not
     /// drop the user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -10,6 +10,9 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
+/// Seconds between log backups, unless the spec says otherwise.
+pub const DEFAULT_LOG_INTERVAL_SECONDS: i32 = 300;
+
 /// Backups of every database of the group, to S3 or Azure Blob Storage.
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -302,7 +305,7 @@ pub struct DrillStatus {
     pub settings: String,
 }
 
-/// An on-demand full backup of all databases in a group. Deleting the object deletes no data.
+/// An on-demand backup of all databases in a group. Deleting the object deletes no data.
 #[skip_serializing_none]
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[allow(clippy::duplicated_attributes)]
@@ -316,7 +319,7 @@ pub struct DrillStatus {
     namespaced,
     status = "BackupStatus",
     derive = "PartialEq",
-    doc = "An on-demand full backup of all databases in an availability group. Deleting the \
+    doc = "An on-demand backup of all databases in an availability group. Deleting the \
            object deletes no data.",
     printcolumn(name = "Group", type_ = "string", json_path = ".spec.availabilityGroup"),
     printcolumn(
@@ -336,6 +339,9 @@ pub struct DrillStatus {
 #[x_kube(validation =
     Rule::new("self == oldSelf")
     .message("spec is immutable: a Backup runs once; create a new one"))]
+#[x_kube(validation =
+    Rule::new("!has(self.keepDays) || !has(self.type) || self.type != 'Log'")
+    .message("spec.keepDays is for a full backup; remove it, or remove spec.type"))]
 #[serde(rename_all = "camelCase")]
 pub struct BackupSpec {
     /// The `AvailabilityGroup`, in the same namespace. It needs `spec.backup`.
@@ -346,6 +352,18 @@ pub struct BackupSpec {
         Rule::new("self >= 1 && self <= 36500")
         .message("spec.keepDays must be from 1 to 36500; omit it to use the group's retention"))]
     pub keep_days: Option<i32>,
+    /// Full, or Log to make the present moment restorable within seconds. Default: Full.
+    #[serde(rename = "type")]
+    pub type_: Option<BackupType>,
+}
+
+/// What a `Backup` saves.
+#[derive(schemars::JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupType {
+    /// All data.
+    Full,
+    /// The log since its last backup.
+    Log,
 }
 
 /// The state of a `Backup`.
@@ -373,6 +391,11 @@ pub struct BackupStatus {
 }
 
 impl Backup {
+    /// Whether it asks for a log backup.
+    pub fn is_log(&self) -> bool {
+        self.spec.type_ == Some(BackupType::Log)
+    }
+
     /// Condition `Succeeded`, once the operator has answered.
     pub fn answer(&self) -> Option<&Condition> {
         find(&self.status.as_ref()?.conditions, ConditionType::Succeeded)

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::model::{
     FenceState, GroupRole, Slot,
+    diagnosis::Diagnosis,
     election::WrittenElection as Election,
     format::Format,
     hibernation::Hibernation,
@@ -32,6 +33,8 @@ pub struct AvailabilityGroupStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+    /// What clients get, why, and what to do.
+    pub diagnosis: Option<Diagnosis>,
     /// What the group is to its users. Agent jobs run only in Production.
     pub role: Option<GroupRole>,
     /// The primary that serves clients.

@@ -9,9 +9,9 @@ use crate::{
     cli::{
         KubeSession,
         change::{applied_by, change},
+        conditions::condition,
         exit::print_progress,
         screen::wrapped,
-        status::condition,
     },
     decide::report::orphans::in_words,
     model::{

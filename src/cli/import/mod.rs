@@ -18,7 +18,8 @@ pub use pods::{KubectlExec, PodAccess};
 
 use super::{KubeSession, exit::print_progress, screen::wrapped, status::warn_of_silence};
 use crate::{api::AvailabilityGroup, model::DatabaseName, sql::statement::upload::add};
-use replicas::{DataReplicas, ImportSites};
+pub(super) use replicas::DataReplicas;
+use replicas::ImportSites;
 use restore::FileRestore;
 use std::sync::Arc;
 use upload::LocalFiles;

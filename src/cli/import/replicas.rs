@@ -30,9 +30,9 @@ pub(super) const REPLICA_ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longer than any statement takes.
 const LONG_STATEMENT_TIMEOUT: Duration = Duration::from_hours(30 * 24);
 
-pub(super) type ImportSites = BTreeMap<ReplicaName, ImportSite>;
+pub(in crate::cli) type ImportSites = BTreeMap<ReplicaName, ImportSite>;
 
-pub(super) struct DataReplicas {
+pub(in crate::cli) struct DataReplicas {
     pub group: Group,
     /// The primary at the beginning.
     pub primary: ReplicaName,

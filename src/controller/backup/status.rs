@@ -78,6 +78,7 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> BackupFacts {
         name: request.name_any(),
         uid: request.uid().unwrap_or_default(),
         keep_days: request.spec.keep_days.map(i32::unsigned_abs),
+        is_log: request.is_log(),
         message: request.answer().map(|answer| answer.message.clone()),
     };
     let drill = |drill: &DrillStatus| LastDrill {
@@ -89,7 +90,7 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> BackupFacts {
     let recoverable = condition_of(status, ConditionType::Recoverable);
     BackupFacts {
         requests: requests.iter().filter(|it| !it.finished()).map(request).collect(),
-        taken: requests.iter().filter_map(taken).collect(),
+        taken: requests.iter().filter(|it| !it.is_log()).filter_map(taken).collect(),
         was_restored: status.is_some_and(|status| status.restored.is_some()),
         was_paused: recoverable.is_some_and(|found| found.reason == Reason::BackupPaused.as_str()),
         was_recoverable: recoverable.is_some_and(is_true),

@@ -49,7 +49,8 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
     if is_new {
         let blocked = plan.reason.severity() == Severity::Blocked;
         if blocked {
-            writes.announce(Reason::FailoverBlocked, &plan.message);
+            let diagnosis = report::report(observation, plan).diagnosis;
+            writes.announce(Reason::FailoverBlocked, &diagnosis.to_string());
         }
         store_observation(shared, observation, blocked);
     }
@@ -145,6 +146,9 @@ fn announce_others(
             message.extend(decide::backup::restore::capture_jobs(observation));
         }
         writes.event(reason.severity(), reason, &message);
+    }
+    if let Some(message) = events::new_remedy(before, status) {
+        writes.announce(Reason::ActionRequired, &message);
     }
     let Some(ready) = find(&status.conditions, ConditionType::Ready) else { return };
     let is_new =

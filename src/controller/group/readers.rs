@@ -13,8 +13,8 @@ use crate::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
             free_space::FreeSpace, log_backups::LogBackups, long_transactions::LongTransactions,
             lost_events::LostEvents, missing_pods::MissingPods, orphaned_users::OrphanedUsers,
-            progress::ProgressReader, unlisted_logins::UnlistedLogins, upgrade::UpgradeCheck,
-            users::Users,
+            pages::DamagedPages, progress::ProgressReader, unlisted_logins::UnlistedLogins,
+            upgrade::UpgradeCheck, users::Users,
         },
         twin::TwinReader,
     },
@@ -69,4 +69,6 @@ readers! {
     // Hibernation stops pods only if no volume claim is being deleted. The claims are read last, so
     // that this fact is as fresh as possible when the plan is made.
     claims: ClaimReader,
+    // It needs the claims, and waits only if a switchover is due.
+    pages: DamagedPages,
 }

@@ -73,6 +73,7 @@ fn pod_facts(shared: &Shared, name: &ReplicaName, pod: &WatchedPod, state: &Stat
         zone: node.and_then(nodes::zone).cloned(),
         cordoned: node.is_some_and(nodes::is_cordoned),
         waits_for_node: own.node.is_none() && stores.nodes.any(|node| !nodes::takes_pods(node)),
+        cordoned_nodes: if own.node.is_none() { nodes::cordoned(&stores.nodes) } else { vec![] },
         node_silent_since: node.and_then(nodes::silent_since),
         old_certificate: is_untrusted && state.credentials.has_newer_certificate(pod)
             || trust.is_some_and(|trust| trust.is_outdated(pod, shared.wall().as_second())),

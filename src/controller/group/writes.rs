@@ -201,7 +201,8 @@ impl KubeWriter {
 
     async fn resize(&self, group: &Group, due: &[Resize]) -> Result<(), Error> {
         let requests = due.iter().map(async |Resize { claim, from, size }| {
-            let is_new = self.kube.resize(&group.namespace, claim, *from, size).await?;
+            let resized = self.kube.resize(&group.namespace, claim, *from, size).await;
+            let is_new = resized.map_err(|error| with_rebuild(error, claim))?;
             Ok(is_new.then(|| format!("{claim} to {size}")))
         });
         let answers: Vec<Result<_, Error>> = join_all(requests).await;
@@ -343,4 +344,15 @@ fn conditions(finished: Option<bool>, reason: impl Display, message: &str) -> Ve
         Some(true) => {}
     }
     wanted
+}
+
+/// A volume that its storage class cannot expand grows only when it is replaced.
+fn with_rebuild(error: Error, claim: &str) -> Error {
+    match error {
+        Error::Refused(why) if why.contains("resize") => Error::Refused(format!(
+            "PVC {claim} cannot be expanded; set allowVolumeExpansion in its storage class, or \
+             replace each replica's volumes with kubectl quorate rebuild: {why}"
+        )),
+        other => other,
+    }
 }

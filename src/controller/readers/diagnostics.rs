@@ -7,7 +7,7 @@ use crate::{
         connect::instances::{Instances, query},
         runtime::{background::Task, failures::Failures},
     },
-    decide::{Observation, health, observation::Diagnosis},
+    decide::{Observation, health, observation::ServerHealth},
     model::ReplicaName,
     sql::{Batch, Error, probe, statement::HEALTH_PROGRAM},
 };
@@ -31,7 +31,7 @@ const CHECK_RETRY_DELAY: Duration = Duration::from_secs(5);
 const LATE_ANSWER_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// `None`: the instance cannot be asked. An error: it has refused the procedure.
-type HealthResult = Option<Result<Diagnosis, String>>;
+type HealthResult = Option<Result<ServerHealth, String>>;
 
 struct DiagnosticRun {
     _task: Task<()>,
@@ -51,7 +51,7 @@ impl Reader for Diagnostics {
     /// Whether an outcome has changed since the last reconcile, and not for the better.
     fn is_due(&self) -> bool {
         self.0.values().any(|check| {
-            ![&check.seen, &Some(Ok(Diagnosis::Clean))].contains(&&*check.outcome.borrow())
+            ![&check.seen, &Some(Ok(ServerHealth::Clean))].contains(&&*check.outcome.borrow())
         })
     }
 
@@ -77,7 +77,7 @@ impl Diagnostics {
             check.seen = check.outcome.borrow().clone();
             match &check.seen {
                 // It counts only if no probe was answered meanwhile, either.
-                Some(Ok(Diagnosis::Unanswered)) if !check.is_silent => {}
+                Some(Ok(ServerHealth::Unanswered)) if !check.is_silent => {}
                 Some(Ok(diagnosis)) => replica.health.diagnosis = Some(*diagnosis),
                 Some(Err(why)) if replica.facts().is_some() => {
                     refused = Some(format!("{name}: {why}"))
@@ -107,7 +107,7 @@ impl Diagnostics {
                 other => {
                     let seen = other
                         .and_then(|check| check.seen)
-                        .filter(|seen| *seen == Ok(Diagnosis::SystemError));
+                        .filter(|seen| *seen == Ok(ServerHealth::SystemError));
                     let outcome = watch::Sender::new(seen.clone());
                     let (instances, latest) = watch::channel(instances.clone());
                     let first = sleep(if is_routine && !is_silent {
@@ -143,7 +143,7 @@ async fn repeat(
     loop {
         let instances = latest.borrow().clone();
         let outcome = Box::pin(run(&instances, &replica)).await;
-        let is_calm = !is_silent && outcome == Some(Ok(Diagnosis::Clean));
+        let is_calm = !is_silent && outcome == Some(Ok(ServerHealth::Clean));
         report.send_replace(outcome);
         sleep(if is_calm { HEALTHY_CHECK_INTERVAL } else { CHECK_RETRY_DELAY }).await;
     }
@@ -163,19 +163,27 @@ async fn run(instances: &Instances, replica: &ReplicaName) -> HealthResult {
         sleep(LATE_ANSWER_THRESHOLD).await;
         while instances.accepts(replica).await {
             if began.elapsed() >= limit {
-                return Some(Ok(Diagnosis::Unanswered));
+                return Some(Ok(ServerHealth::Unanswered));
             }
             sleep(CHECK_RETRY_DELAY).await;
         }
         None
     };
+    let answered = async {
+        loop {
+            let began = Instant::now();
+            match instances.run(replica, &batch).await {
+                Ok(answer) => return probe::read_diagnostics(&answer).map(Ok),
+                Err(error @ Error::Refused(_)) => return Some(Err(error.to_string())),
+                // An instance may close a login that it has left waiting.
+                Err(_) if began.elapsed() >= LATE_ANSWER_THRESHOLD => {}
+                Err(_) => return None,
+            }
+        }
+    };
     tokio::select! {
         biased;
-        answer = instances.run(replica, &batch) => match answer {
-            Ok(answer) => probe::read_diagnostics(&answer).map(Ok),
-            Err(error @ Error::Refused(_)) => Some(Err(error.to_string())),
-            Err(_) => None,
-        },
+        outcome = answered => outcome,
         outcome = unanswered => outcome,
     }
 }

@@ -9,6 +9,7 @@ pub mod long_transactions;
 pub mod lost_events;
 pub mod missing_pods;
 pub mod orphaned_users;
+pub mod pages;
 pub mod progress;
 pub mod unlisted_logins;
 pub mod upgrade;

@@ -26,6 +26,7 @@ impl WatchedClaim {
         let resize_error = conditions.clone().find(|it| it.type_.ends_with("ResizeError"));
         let facts = ClaimFacts {
             uid: claim.uid(),
+            created: claim.creation_timestamp().map(|time| time.0.as_second()),
             requested,
             capacity,
             is_terminating: claim.metadata.deletion_timestamp.is_some(),

@@ -46,6 +46,16 @@ pub fn is_cordoned(node: &Node) -> bool {
     node.spec.as_ref().and_then(|spec| spec.unschedulable).unwrap_or_default()
 }
 
+/// The names of the first nodes that are cordoned.
+pub fn cordoned(all: &super::cache::Cache<Node>) -> Vec<String> {
+    const MAX_NAMES: usize = 3;
+    let mut names: Vec<_> =
+        all.all(is_cordoned).iter().filter_map(|node| node.metadata.name.clone()).collect();
+    names.sort();
+    names.truncate(MAX_NAMES);
+    names
+}
+
 /// Whether the scheduler may put pods on the node: it is Ready and not cordoned.
 pub fn takes_pods(node: &Node) -> bool {
     ready(node).is_some_and(|ready| ready.status == "True") && !is_cordoned(node)

@@ -7,6 +7,7 @@ use super::{
     Election, Observation, Plan, Reason, Step,
     diagnose::{View, list},
     election::Leadership,
+    health,
     maintain::{housekeeping, requirements, setup},
     observation::{Probe, Unasked},
     timing::{BUSY_POLL_INTERVAL, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL},
@@ -62,6 +63,9 @@ pub fn silent(observation: &Observation) -> Option<String> {
     let waiting = silent.map(|(name, replica)| match (&replica.pod.error, &replica.probe) {
         (None, Probe::Silent { unasked: Some(Unasked::Certificate), .. }) => {
             format!("{name} (runs with a certificate that Quorate rejects)")
+        }
+        (None, _) if health::symptom(observation, name).is_some() => {
+            format!("{name} (runs, accepts connections and does not respond)")
         }
         (None, Probe::Silent { why, .. })
             if replica.pod.running && observation.silence(replica) >= FIRST_START_TIMEOUT =>

@@ -3,7 +3,8 @@
 
 use super::{
     Observation, Plan, Reason, Step, backup, clone,
-    failover::switchover,
+    diagnose::View,
+    failover::{switchover, unhealthy},
     growth, hibernation,
     maintain::{connection, migration, setup, upkeep},
     part::Addition,
@@ -46,6 +47,7 @@ pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Electing], copied_instances),
     (&[Running, Electing], formats),
     (&[Running, Electing], broken_pods),
+    (&[Running], unresponsive_instances),
     (&[Running, Electing, Hibernating], missing_pods),
     (&[Running], backup_history),
     (&[Running, Hibernating, Refused], connection_secrets),
@@ -88,6 +90,12 @@ fn broken_pods(PartInput { observation, .. }: &PartInput<'_>) -> Addition {
         return Addition::steps(connection::restart_untrusted(observation));
     }
     Addition::steps(steps)
+}
+
+fn unresponsive_instances(PartInput { own, plan, .. }: &PartInput<'_>) -> Addition {
+    let restarts = plan.steps().any(|step| matches!(step, Step::DeletePod(_)));
+    let view = View::of(&own.observation).filter(|_| !restarts);
+    Addition::steps(view.iter().flat_map(unhealthy::restart_unresponsive))
 }
 
 fn missing_pods(input: &PartInput<'_>) -> Addition {

@@ -4,7 +4,7 @@
 use super::{
     Election, Observation, Phase,
     observation::{Facts, GroupFacts, Probe, QuorumRefused, Replica},
-    timing::{BUSY_SILENCE_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD, NODE_LOSS_TIMEOUT},
+    timing::{BUSY_SILENCE_TIMEOUT, CONTAINER_START_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
 };
 use crate::model::{
     FailoverMode, Mode, ReplicaName, Role, SequenceNumber,
@@ -227,7 +227,8 @@ impl<'a> View<'a> {
         }
 
         // Kubernetes may return text of any length, and the text becomes part of the record.
-        let mut error: String = pod.error.as_ref()?.chars().take(300).collect();
+        let error = pod.error.as_ref()?.replace(&format!("pods \"{name}\" is forbidden: "), "");
+        let mut error: String = error.chars().take(300).collect();
         // Otherwise it may be re-created from the former settings.
         let stays =
             self.observation.group.update.is_manual() && self.observation.update.former.is_none();
@@ -266,20 +267,47 @@ impl<'a> View<'a> {
         self.replica(name).is_some_and(|replica| replica.pod.cordoned)
     }
 
-    /// A sentence about the node of a replica, if the node does not report to Kubernetes. After two
-    /// minutes it also says what a user can do if the machine is off for good.
+    /// A sentence about the node of a replica, if the node does not report to Kubernetes.
     fn lost_node(&self, name: &ReplicaName) -> Option<String> {
-        let replica = self.replica(name)?;
-        let node = replica.pod.node.as_ref()?;
-        let since = replica.pod.node_silent_since?;
-        let lost = format!("node {node} is unreachable since {}", utc(since));
-        if self.observation.since(since) < NODE_LOSS_TIMEOUT {
-            return Some(lost);
-        }
-        Some(format!(
-            "{lost}; only if that machine is permanently off, run: kubectl taint node {node} \
-             node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
-        ))
+        let pod = &self.replica(name)?.pod;
+        let node = pod.node.as_ref()?;
+        Some(format!("node {node} is unreachable since {}", utc(pod.node_silent_since?)))
+    }
+
+    /// Whether a replica has fallen silent, or got a new pod, a moment ago.
+    pub fn is_starting(&self, name: &ReplicaName) -> bool {
+        self.replica(name).is_some_and(|replica| {
+            replica.is_in_upgrade() || self.observation.silence(replica) < CONTAINER_START_TIMEOUT
+        })
+    }
+
+    /// Whether a forced failover has left a replica behind with a higher sequence number than the
+    /// primary's. No recovery step brings it back, unless the step may discard its data.
+    pub fn cannot_rejoin(&self, name: &ReplicaName) -> bool {
+        let knows_more =
+            self.member(name).zip(self.primary()).is_some_and(|(it, own)| it.number > own.number);
+        self.record.left_behind.contains_key(name) && knows_more && !self.record.may_discard()
+    }
+
+    /// The replicas of the spec that do not answer, grouped by what Kubernetes says of them.
+    pub fn silent_by_cause(&self) -> Vec<(Vec<&'a ReplicaName>, Option<String>)> {
+        let silent = self.observation.wanted().filter(|(_, replica)| replica.facts().is_none());
+        by_cause(silent.map(|(name, _)| (name, self.error_of(name))))
+    }
+
+    /// `orders-1, orders-2 are unreachable since ..: ..`
+    pub fn silence_in_words(&self, names: &[&ReplicaName], error: Option<&str>) -> String {
+        let verb = if names.len() > 1 { "are" } else { "is" };
+        format!("{} {verb} {}", list(names).unwrap_or_default(), self.unreachable(names, error))
+    }
+
+    /// The time is left out if the error has one.
+    fn unreachable(&self, names: &[&ReplicaName], error: Option<&str>) -> String {
+        let since = names.iter().filter_map(|name| self.replica(name)?.silent_since).max();
+        let since = since.filter(|_| names.iter().all(|name| self.lost_node(name).is_none()));
+        let since = since.map_or_else(String::new, |since| format!(" since {}", utc(since)));
+        let error = error.map_or_else(String::new, |error| format!(": {error}"));
+        format!("unreachable{since}{error}")
     }
 
     /// Whether a replica has been silent for a short time only. Then it may just be busy.
@@ -392,8 +420,18 @@ impl<'a> View<'a> {
         missing.map(|name| (name.clone(), self.why_missing(&name))).collect()
     }
 
+    /// The same in words, with each reason once.
     pub fn missing_in_words(&self) -> Option<String> {
-        list(self.missing().iter().map(|(name, why)| format!("{name} ({why})")))
+        let missing = self.missing();
+        let causes = missing.iter().map(|(name, why)| match self.why_silent(name) {
+            Some(error) => (name, (true, error)),
+            None => (name, (false, why.clone())),
+        });
+        list(by_cause(causes).into_iter().map(|(names, (is_silent, why))| {
+            let why = if is_silent { self.unreachable(&names, Some(&why)) } else { why };
+            let names: Vec<_> = names.iter().map(|name| name.as_str()).collect();
+            format!("{} ({why})", names.join(" and "))
+        }))
     }
 
     /// What Kubernetes or the last probe says about a replica that does not answer.
@@ -415,13 +453,7 @@ impl<'a> View<'a> {
             }
             Probe::Answered(_) => "reports no usable sequence number".into(),
             Probe::LoginRefused => "refuses the operator's logins".into(),
-            Probe::Silent { .. } => {
-                let trouble = self.why_silent(name).unwrap_or_default();
-                match replica.silent_since {
-                    Some(since) => format!("unreachable since {}: {trouble}", utc(since)),
-                    None => format!("unreachable: {trouble}"),
-                }
-            }
+            Probe::Silent { .. } => self.unreachable(&[name], self.why_silent(name).as_deref()),
         }
     }
 
@@ -452,6 +484,20 @@ pub fn follows(group: &GroupFacts, primary: &ReplicaName) -> bool {
     group.role == Role::Secondary
         && group.connected
         && group.primary.as_ref().is_none_or(|named| named == primary)
+}
+
+/// Puts replicas with the same cause together, in the order in which the causes appear.
+pub fn by_cause<'a, T: PartialEq>(
+    all: impl Iterator<Item = (&'a ReplicaName, T)>,
+) -> Vec<(Vec<&'a ReplicaName>, T)> {
+    let mut groups: Vec<(Vec<_>, T)> = Vec::new();
+    for (name, cause) in all {
+        match groups.iter_mut().find(|(_, known)| *known == cause) {
+            Some((names, _)) => names.push(name),
+            None => groups.push((vec![name], cause)),
+        }
+    }
+    groups
 }
 
 /// Formats a second of the wall clock for messages.

@@ -191,6 +191,11 @@ fn pending(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
     Some(others.map_or_else(|| first.clone(), |others| format!("{first}; {others} as well")))
 }
 
+fn is_mounted(observation: &Observation, claim: &Claim<'_>) -> bool {
+    let mut running = observation.replicas.iter().filter(|(_, replica)| replica.pod.running);
+    running.any(|(name, _)| claim::name(claim.volume, name) == claim.name)
+}
+
 /// A sentence about an expansion that has not ended, unless the spec has taken it back.
 fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
     let facts = facts(observation, claim)?;
@@ -201,6 +206,9 @@ fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
         Some(error) => error,
         // A file system grows only while a pod mounts it.
         None if facts.waits_for_node && observation.is_stopped() => return None,
+        None if facts.waits_for_node && !is_mounted(observation, claim) => {
+            "its file system is resized when its pod runs"
+        }
         None if facts.waits_for_node => {
             "the node has yet to resize the file system; if this persists, restart its pod"
         }

@@ -2,6 +2,7 @@
 //! that the plan and condition `Ready` come from the same facts. No part changes another's steps.
 
 use super::{Plan, Reason, Step};
+use crate::model::diagnosis::ALSO;
 use std::time::Duration;
 
 /// The waves of the chain while a primary serves. A wave begins once all earlier ones have
@@ -145,5 +146,5 @@ fn both(first: &str, second: &str) -> String {
     if first.is_empty() || second.is_empty() {
         return format!("{first}{second}");
     }
-    format!("{first}; also: {second}")
+    format!("{first}{ALSO}{second}")
 }

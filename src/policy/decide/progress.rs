@@ -26,7 +26,9 @@ pub fn may_have_work(observation: &Observation, name: &ReplicaName, is_working: 
     };
     let is_linked = twin::is_involved(observation) || observation.upgrade.is_some();
     let is_primary = observation.settled_primary() == Some(name);
+    let is_short = observation.fullest_volume.iter().any(|(_, it)| it.free < it.size / 10);
     facts.server.has_long_request
+        || is_primary && is_short
         || copies().any(|it| it.local.as_deref() == Some("REVERTING"))
         || is_primary && (is_working || is_linked || copies().any(|it| is_behind(it)))
 }
@@ -56,6 +58,19 @@ pub fn blocked_redo(observation: &Observation) -> Option<String> {
          log grows, and a failover takes longer. To fix: end the session that blocks command DB \
          STARTUP in sys.dm_exec_requests there",
         list(blocked.filter_map(name).take(5))?
+    ))
+}
+
+/// Says that the limit for lag keeps readers from every secondary.
+pub fn readers_locked_out(view: &View<'_>) -> Option<String> {
+    let observation = view.observation;
+    let limit = observation.group.secondary_max_lag?.as_secs();
+    let is_known = observation.progress.primary.is_some() && observation.routed.readable.is_empty();
+    let stale = view.synchronized_secondaries().filter(|name| is_known && is_too_stale(view, name));
+    Some(format!(
+        "Service -ro has no endpoint, because {} lag by more than {limit} s. To fix: send readers \
+         to -rw, or raise spec.secondaryMaxLagSeconds",
+        list(stale)?
     ))
 }
 

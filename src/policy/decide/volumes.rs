@@ -3,6 +3,7 @@
 use super::{
     Observation, Reason, Step,
     diagnose::{View, list},
+    health,
     maintain::databases,
     observation::{ClaimFacts, Replica},
     reason::Effect,
@@ -49,6 +50,7 @@ pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
     let all = [
         (Reason::VolumeTerminating, terminating(observation)),
         (Reason::VolumeMissing, missing(observation)),
+        (Reason::LogVolumeLost, lost_logs(observation)),
         (Reason::VolumeNotRetained, not_retained(observation)),
         (Reason::VolumeOwnerDiffers, other_owners(observation)),
         (Reason::VolumeLeftOver, left_over(observation)),
@@ -68,7 +70,12 @@ pub fn risk(observation: &Observation) -> Option<(Reason, String)> {
 pub fn terminating(observation: &Observation) -> Option<String> {
     let all = claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some());
     let names = list(all.map(|it| it.name))?;
+    let cause = format!("PVCs are being deleted, and each is lost when its pod ends: {names}");
     let group = &observation.group;
+    // A restart would leave a replica with half of its files.
+    if !losing_some_claims(observation).is_empty() && group.synchronous() >= 2 && !group.paused {
+        return Some(format!("{cause}; delete no pod"));
+    }
     let restart = format!(
         "run kubectl quorate restart {}, which reseeds one replica at a time on a new volume",
         group.name
@@ -80,10 +87,29 @@ pub fn terminating(observation: &Observation) -> Option<String> {
     } else {
         restart
     };
-    Some(format!(
-        "PVCs are being deleted, and each is lost when its pod ends: {names}. To fix: delete no \
-         pod; {remedy}"
-    ))
+    Some(format!("{cause}. To fix: delete no pod; {remedy}"))
+}
+
+/// The replicas whose claims are being deleted, if one of them would keep another claim.
+pub fn losing_some_claims(observation: &Observation) -> Vec<&ReplicaName> {
+    let terminating = |name: &ReplicaName| -> Vec<bool> {
+        let claims = names(observation, name).into_iter();
+        claims.filter_map(|it| Some(facts(observation, &it)?.is_terminating)).collect()
+    };
+    let losing = observation.wanted().map(|(name, _)| name);
+    let losing: Vec<_> = losing.filter(|name| terminating(name).contains(&true)).collect();
+    let keeps_one = losing.iter().any(|name| terminating(name).contains(&false));
+    if keeps_one { losing } else { vec![] }
+}
+
+fn facts<'a>(observation: &'a Observation, claim: &str) -> Option<&'a ClaimFacts> {
+    observation.claims.as_ref()?.get(claim)
+}
+
+fn lost_logs(observation: &Observation) -> Option<String> {
+    let claims = observation.wanted().filter_map(|(name, _)| health::lost_log(observation, name));
+    let claims = list(claims)?;
+    Some(format!("PVC {claims} was created again, and lacks the log files of its databases"))
 }
 
 /// Whether a pod that runs would take its claim with it.

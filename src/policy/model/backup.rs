@@ -177,6 +177,8 @@ pub enum PodTask {
     Stream(Policy),
     /// Take one full backup of every database, and keep it for at least so many days.
     Once { keep_days: Option<u32> },
+    /// Take one log backup of every database.
+    LogBackup,
     /// Restore databases from Quorate's backups.
     Restore(Restore),
     /// Follow the backups of another server on every instance, until the cutover.

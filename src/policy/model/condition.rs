@@ -33,6 +33,7 @@ pub enum ConditionType {
     KeysAvailable,
     ReadOnlyRouting,
     VolumesIntact,
+    PagesIntact,
     // Of a request, and of an upgrade.
     Succeeded,
     // Of an upgrade.

@@ -162,6 +162,10 @@ pub struct ConnectionSecret {
     pub name: String,
     /// The first database of the login, or else of the group.
     pub database: String,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
 }
 
 /// The fixed database roles that grant rights. Every database has them.

@@ -68,6 +68,17 @@ impl LogSpaces {
         Some(in_files.map_or(spare, |in_files| in_files.min(spare)))
     }
 
+    /// The databases whose log has no room for its next growth.
+    pub fn full(&self) -> impl Iterator<Item = &DatabaseName> {
+        /// SQL Server's default for FILEGROWTH.
+        const DEFAULT_GROWTH_BYTES: i64 = 64 << 20;
+        let is_full = |it: &LogSpace| {
+            it.room < DEFAULT_GROWTH_BYTES && it.active > it.room
+                || it.max_size.is_some_and(|most| it.active >= most)
+        };
+        self.0.iter().filter(move |(_, it)| is_full(it)).map(|(name, _)| name)
+    }
+
     pub fn is_nearly_full(&self) -> bool {
         self.beyond(MAX_LOG_SPACE_PERCENT).next().is_some()
     }

@@ -8,6 +8,7 @@ pub mod claim;
 pub mod clone;
 pub mod condition;
 pub mod cutover;
+pub mod diagnosis;
 pub mod election;
 pub mod format;
 pub mod group;

@@ -18,6 +18,8 @@ pub struct ReplicaStatus {
     pub role: Option<String>,
     /// Synchronous, Asynchronous or ConfigurationOnly.
     pub mode: Option<String>,
+    /// Pages that SQL Server could not read here, and has not repaired.
+    pub damaged_pages: Option<i64>,
     /// Whether every database is synchronized.
     #[serde(default)]
     pub synchronized: bool,
@@ -34,6 +36,10 @@ pub struct ReplicaStatus {
     /// Databases being reseeded, because this replica's copy cannot catch up from the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeding: Vec<String>,
+    /// Databases of which this replica may hold data that no other has: those outside the group,
+    /// and those that a forced failover has left behind.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreplicated: Vec<String>,
     /// Logins, jobs, settings and keys that this replica still lacks: the first ten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub behind: Vec<String>,

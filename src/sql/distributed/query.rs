@@ -5,6 +5,7 @@
 //! enough for it.
 
 use super::{carried, read};
+use crate::decide::distributed::RUNNER;
 use crate::{
     decide::distributed::{LinkProbe, Mark},
     model::{DatabaseName, GroupName, name::literal},
@@ -216,12 +217,15 @@ fn inside_batch(database: &DatabaseName) -> String {
     let text = format!(
         "SET LOCK_TIMEOUT 500; USE {}; SELECT {name} AS inside, p.name, CAST(p.value AS \
          nvarchar(4000)) AS value FROM {}; SELECT {name} AS inside, \
-         l.log_space_in_bytes_since_last_backup AS log_bytes FROM sys.dm_db_log_space_usage AS l;",
+         l.log_space_in_bytes_since_last_backup AS log_bytes, (SELECT STRING_AGG(CAST(u.name AS \
+         nvarchar(max)), N' ') FROM sys.database_principals AS u WHERE LEFT(u.name, {}) = N'{RUNNER}') \
+         AS script_users FROM sys.dm_db_log_space_usage AS l;",
         database.quoted(),
         readable(
             "sys.extended_properties AS p",
             &format!("p.class = 0 AND p.name IN ({})", marks.join(", "))
-        )
+        ),
+        RUNNER.len()
     );
     format!(
         "\

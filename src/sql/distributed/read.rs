@@ -320,6 +320,7 @@ fn read_insides(facts: &mut LinkProbe, sets: &[Vec<Row>]) -> Result<(), String> 
         let Inside::Read(marks) = database.inside.get_or_insert_with(first) else { continue };
         if !mark {
             marks.log_bytes = row.number("log_bytes")?;
+            marks.script_users = Some(row.text("script_users")?.unwrap_or_default());
             continue;
         }
         let name = row.text("name")?.unwrap_or_default();

@@ -51,6 +51,7 @@ pub mod name;
 mod old_copy;
 mod operator_logins;
 pub mod owner;
+pub mod restored_copy;
 pub(super) mod role;
 pub(super) mod session;
 mod setup;

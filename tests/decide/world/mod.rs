@@ -8,9 +8,9 @@ use quorate_policy::{
     decide::{
         self, Election, Observation, Plan, Step,
         observation::{
-            ClaimFacts, DatabaseFacts, Diagnosis, Facts, FailoverAnswer, FailoverMemo,
-            GroupDatabase, GroupFacts, InstanceHealth, Member, Origin, Partner, Pod, Probe,
-            Replica, Request, Routed, Server, Setup, Stored, UpdateFacts,
+            ClaimFacts, DatabaseFacts, Facts, FailoverAnswer, FailoverMemo, GroupDatabase,
+            GroupFacts, InstanceHealth, Member, Origin, Partner, Pod, Probe, Replica, Request,
+            Routed, Server, ServerHealth, Setup, Stored, UpdateFacts,
         },
     },
     model::{
@@ -53,7 +53,7 @@ pub struct Instance {
     pub unreachable: bool,
     pub provisioned: bool,
     /// What the health check finds wrong with it. It goes on committing all the same.
-    pub diagnosis: Option<Diagnosis>,
+    pub diagnosis: Option<ServerHealth>,
     /// OFFLINE has no effect while it is primary.
     pub keeps_its_role: bool,
     /// Replicas that are connected to it cannot stop their endpoints.

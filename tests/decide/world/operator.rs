@@ -73,7 +73,7 @@ impl World {
                 incomplete_for: instance.incomplete_for,
                 recovery_step: rejoin::due(instance.rejoining_for, before),
                 health: InstanceHealth {
-                    diagnosis: instance.diagnosis.or(Some(Diagnosis::Clean)),
+                    diagnosis: instance.diagnosis.or(Some(ServerHealth::Clean)),
                     unhealthy_for: self.group.failover.health_check.timeout,
                     healthy_for: Duration::ZERO,
                 },
@@ -91,6 +91,7 @@ impl World {
         let mut observation = Observation {
             spec_error: None,
             long_transaction: None,
+            pages: BTreeMap::new(),
             progress: Default::default(),
             claims: Some(claims.collect()),
             created: None,

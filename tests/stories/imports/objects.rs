@@ -80,6 +80,21 @@ async fn the_secret_counts_until_the_cutover_and_never_afterwards() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_change_that_an_import_sets_back_has_an_event() {
+    let (stage, source) = following(setup(5_745)).await;
+    source.run(&(add_login("ann") + &add_job("nightly"))).await;
+    apply_secret(&stage).await;
+    settles(&stage).await;
+    assert_eq!(stage.events("ObjectOverwritten"), [""; 0]);
+    run(&stage, "orders-0", &(delete_job("nightly") + "ALTER LOGIN ann DISABLE")).await;
+    settles(&stage).await;
+    let told = stage.events("ObjectOverwritten").concat();
+    for words in ["nightly", "ann", "make it in Secret orders-objects, or after the cutover"] {
+        assert!(told.contains(words), "{told}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_missing_or_damaged_secret_is_named_drops_nothing_and_lets_no_writer_in() {
     let setup = setup(5_741).spec(|spec| spec["serverObjects"]["agentJobs"] = "Ignore".into());
     let (stage, source) = following(setup).await;

@@ -115,6 +115,37 @@ async fn an_asynchronous_replica_that_is_away_is_given_up_before_writes_stop_and
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_asynchronous_replica_with_blocked_redo_stays_out_until_the_log_is_freed() {
+    budget(150_000);
+    let setup = Setup::new(11_008).spec(|spec| spec["asynchronous"] = json!({ "replicas": 1 }));
+    let stage = Stage::ready(setup).await;
+    let instance = stage.host.server("orders-a-0").unwrap().instance.clone();
+    instance.faults().set(|it| it.redo_rate = Some(0));
+    for _ in 0..14 {
+        write_log(&stage, GIB).await;
+        back_up_log(&stage).await;
+        stage.pass(seconds(2)).await;
+    }
+    stage.until("it is given up", seconds(90), |it| !it.events("LogHeldBack").is_empty()).await;
+    stage.pass(seconds(90)).await;
+    assert_eq!(stage.plane.history.text().matches("RemoveReplica orders-0 done").count(), 1);
+    stage.check(stage.message("Ready").contains("once a log backup has freed"), "the cause");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_log_is_an_outage() {
+    let stage = Stage::ready(Setup::new(11_009)).await;
+    let load = format!("EXEC sp_standin_load @log_bytes = {}", 40 * GIB);
+    let refusal = stage.connection("app", &stage.read_write()).run(&load).await.unwrap_err();
+    assert_eq!(refusal.number(), Some(9002));
+    crate::recovery::says(&stage, "Available", "LogFull", 150).await;
+    stage.check(stage.message("Ready").starts_with("clients cannot write: the log of orders"), "");
+    stage.change(|spec| spec["storage"]["size"] = "100Gi".into());
+    stage.becomes_ready().await;
+    stage.writes_rows(1).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_seeding_that_the_log_would_outgrow_is_named_before_it_begins() {
     let stage = Stage::ready(Setup::new(11_006)).await;
     give_data(&stage, 14 * GIB).await;

@@ -162,7 +162,7 @@ impl Shop {
 
     pub fn order(&self, task: PodTask) -> PodOrder {
         let (login, hosts): (_, &[&str]) = match task {
-            PodTask::Stream(_) | PodTask::Once { .. } => (LOGIN, &MEMBERS),
+            PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => (LOGIN, &MEMBERS),
             PodTask::Restore(_) | PodTask::Import(_) => ("quorate_admin", &MEMBERS),
             PodTask::Drill { .. } => ("sa", &[SPARE]),
         };

@@ -185,6 +185,7 @@ async fn a_cut_costs_no_new_copy_until_the_log_fills_its_volume() {
                     has(east, "TwinFollows", "False", "LogHeldBack")
                 })
                 .await;
+            east.pass(seconds(5)).await;
             back_up_log(east).await;
         }
         regions.takes_writes(east).await;

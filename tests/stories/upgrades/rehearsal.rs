@@ -183,6 +183,7 @@ async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_productio
     rests_with(&stage, "RehearsalFailed").await;
     is_stalled("RehearsalFailed", &["01-invoice.sql", "8134", "correct the script"]);
     assert_eq!(result(&stage)["result"], "Failed");
+    assert!(!told(&stage).contains("is gone"), "its user is there");
     files(&stage, json!({ "01-invoice.sql": SCRIPT, "02-backfill.sql": SLOW }));
     rests_with(&stage, "WindowTooLong").await;
     is_stalled(
@@ -322,4 +323,14 @@ fn a_rehearsal_survives_a_crash_of_the_operator() {
     edges
         .iter()
         .for_each(|edge| at_effects(*edge, 37, 30, |k| in_a_world_of_its_own(dies(k, *edge))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_that_drops_its_own_user_is_told_so() {
+    let script = "DECLARE @drop nvarchar(400) = N'DROP USER ' + QUOTENAME(USER_NAME()); EXEC (@drop);\n\
+                  GO\nCREATE TABLE dbo.invoice (id int);";
+    let (stage, _user) = Stage::staged(Setup::new(1_219), script).await;
+    stage.upgrade(|spec| spec["rehearsal"] = "Only".into());
+    rests_with(&stage, "RehearsalFailed").await;
+    assert!(told(&stage).contains("is gone from orders"), "{}", told(&stage));
 }

@@ -92,7 +92,7 @@ impl<'a> Laptop<'a> {
             KubeSession { client: stage.plane.api.client("user"), namespace: "shop".into() };
         let file = files.iter().map(|file| self.path(file)).collect();
         let wanted = ImportArguments { group: stage.name(), file, ..options };
-        let pods = Exec { network: stage.net.host("laptop"), host: stage.host.clone() };
+        let pods = Exec::new(stage);
         let ended =
             tokio::time::timeout(seconds(900), Box::pin(import(session, wanted, Arc::new(pods))));
         let text = ended.await.unwrap_or_else(|_| stage.fail("the import does not end"))?;
@@ -100,9 +100,15 @@ impl<'a> Laptop<'a> {
     }
 }
 
-struct Exec {
+pub struct Exec {
     network: SharedNetwork,
     host: SqlHost,
+}
+
+impl Exec {
+    pub fn new(stage: &Stage) -> Self {
+        Self { network: stage.net.host("laptop"), host: stage.host.clone() }
+    }
 }
 
 impl Dial for Exec {

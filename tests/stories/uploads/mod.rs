@@ -1,6 +1,6 @@
 //! `kubectl quorate import --file`.
 
-mod laptop;
+pub mod laptop;
 
 use crate::{
     imports,

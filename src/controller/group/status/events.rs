@@ -2,10 +2,10 @@
 //! status was written.
 
 use crate::{
-    api::v1alpha1::AvailabilityGroupStatus,
+    api::{condition::find, v1alpha1::AvailabilityGroupStatus},
     controller::group::rollout::revision_of,
-    decide::{Observation, Reason, rollout::update::afterwards},
-    model::status::ReplicaStatus,
+    decide::{Observation, Reason, reason::Effect, rollout::update::afterwards},
+    model::{condition::ConditionType, status::ReplicaStatus},
 };
 
 const OTHER_QUORUM: &str = "spec.requiredSynchronizedSecondariesToCommit sets another";
@@ -55,6 +55,21 @@ pub fn between(
         ));
     }
     events
+}
+
+/// The diagnosis, if it has a new remedy that is a command or ends an outage. A group that a person
+/// has paused needs no reminder.
+pub fn new_remedy(
+    before: Option<&AvailabilityGroupStatus>,
+    after: &AvailabilityGroupStatus,
+) -> Option<String> {
+    let diagnosis = after.diagnosis.as_ref()?;
+    let remedy = diagnosis.remedy.as_ref()?;
+    let old = before.and_then(|status| status.diagnosis.as_ref()?.remedy.as_ref());
+    let reason: Reason = find(&after.conditions, ConditionType::Ready)?.reason.parse().ok()?;
+    let is_urgent = diagnosis.outage && !reason.has(Effect::Electing);
+    let is_due = is_urgent || remedy.command.is_some() && reason != Reason::Paused;
+    (is_due && old != Some(remedy)).then(|| diagnosis.to_string())
 }
 
 /// The events for new passwords that have reached every replica. A Secret's version also changes

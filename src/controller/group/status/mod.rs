@@ -30,6 +30,7 @@ use crate::{
     model::{
         DatabaseName,
         condition::ConditionType,
+        diagnosis::Diagnosis,
         format::Format,
         hibernation::HibernationPhase,
         status::{DatabaseStatus, time},
@@ -117,6 +118,7 @@ pub fn status(
         format: before.and_then(|status| status.format).max(Some(Format::CURRENT)),
         failover: Some(failover_word(report)),
         conditions: renew(old, conditions, generation, wall),
+        diagnosis: Some(report.diagnosis.clone()),
         role: observation.record.is_some().then(|| decide::role::of(observation)),
         primary: report.primary.as_ref().map(ToString::to_string),
         synced: Some(report.synced.clone()),
@@ -176,6 +178,7 @@ pub fn refused(
         observed_generation: Some(generation),
         failover: Some(reason.to_string()),
         conditions: renew(&before.conditions, stalled(reason, message), generation, wall),
+        diagnosis: Some(Diagnosis::of_message(message)),
         election: None,
         upgrade: None,
         hibernation: None,

@@ -193,8 +193,8 @@ impl Archive {
             }
             (Some(last), None) => {
                 format!(
-                    "its backups end at {last}. To fix: choose that time, or wait for the next \
-                     log backup"
+                    "its backups end at {last}. To fix: wait for a log backup that reaches your \
+                     time; only if none will come, choose that time, and lose what came later"
                 )
             }
             (None, Some(first)) => {

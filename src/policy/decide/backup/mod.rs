@@ -20,6 +20,8 @@ pub mod due;
 pub mod import;
 mod jobs;
 pub mod lines;
+mod log_for_restore;
+mod pending;
 mod reason;
 pub mod receipt;
 pub mod recoverable;

@@ -1,6 +1,6 @@
 //! Condition `Recoverable`: what the reports of the backup pod mean.
 
-use super::{Reason, lines::written_beside, restore};
+use super::{Reason, lines::written_beside, pending};
 use crate::{
     decide::{Observation, diagnose::list, observation::Reported, role, twin},
     model::{
@@ -61,7 +61,7 @@ pub fn paused(observation: &Observation) -> Option<BackupPause<'_>> {
     if observation.is_stopped() {
         return Some(BackupPause::Hibernated);
     }
-    if restore::is_new(observation) {
+    if pending::is_new(observation) {
         return Some(BackupPause::Restoring);
     }
     if !twin::takes_backups(observation) {

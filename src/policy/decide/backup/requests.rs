@@ -1,6 +1,6 @@
 //! `Backup` objects, which are served one after another.
 
-use super::{jobs, recoverable};
+use super::{jobs, log_for_restore, recoverable};
 use crate::{
     decide::{
         self, Observation, Step,
@@ -25,13 +25,18 @@ enum RequestState {
 /// Starts the Job of the oldest request, or deletes a Job that no request needs.
 pub fn job_step(observation: &Observation) -> Option<Step> {
     let Some(first) = observation.backups.requests.first() else {
+        if let Some(job) = log_for_restore::job(observation) {
+            return jobs::step(observation, JobKind::Backup, Some(job));
+        }
         // A Job that runs may belong to a request which the watch has not delivered yet.
         let job = jobs::present(observation, JobKind::Backup)?;
         return matches!(job.state, JobState::Ended(_)).then_some(Step::DeleteJob(JobKind::Backup));
     };
     match state(observation, first) {
         RequestState::Ended(..) => None,
-        RequestState::Waits(_) => jobs::step(observation, JobKind::Backup, None),
+        RequestState::Waits(_) => {
+            jobs::step(observation, JobKind::Backup, log_for_restore::job(observation))
+        }
         RequestState::NeedsJob(job) => jobs::step(observation, JobKind::Backup, Some(job)),
     }
 }
@@ -71,7 +76,10 @@ fn state(observation: &Observation, request: &BackupRequest) -> RequestState {
         let message = format!("{name} has no object store. To fix: set its spec.backup");
         return refused(BackupFault::Unsupported, message);
     };
-    let task = PodTask::Once { keep_days: request.keep_days };
+    let task = match request.is_log {
+        true => PodTask::LogBackup,
+        false => PodTask::Once { keep_days: request.keep_days },
+    };
     let job = Job {
         kind: JobKind::Backup,
         id: request.uid.clone(),

@@ -2,7 +2,8 @@
 //! `restoreFrom` of their own, one after another. A new group gets copies on every replica, and a
 //! cutover. A later database is restored on the primary, and seeded like any other.
 
-use super::{import, jobs};
+pub use super::pending::is_new;
+use super::{import, jobs, log_for_restore, pending::next_database};
 use crate::{
     decide::{
         Observation, Reason, Step, desired,
@@ -30,29 +31,6 @@ use std::time::Duration;
 const RESTORE_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The same for an import, which goes on where it was.
 const IMPORT_RETRY_DELAY: Duration = Duration::from_secs(10);
-
-/// Whether the group still has to get its databases by `spec.restoreFrom` or `spec.importFrom`.
-pub fn is_new(observation: &Observation) -> bool {
-    if let Some(cutover) = observation.cutover() {
-        return cutover.opened.is_none();
-    }
-    if observation.is_importing() {
-        return true;
-    }
-    let spec = &observation.group.backups;
-    let Some(from) = spec.restore_from.as_ref().filter(|_| !observation.backups.was_restored)
-    else {
-        return false;
-    };
-    // A group that has followed this twin has its databases from there.
-    if twin::record(observation).is_some_and(|record| record.twin == from.group && record.era > 1) {
-        return false;
-    }
-    // In a group that begins empty, a database with a source of its own needs the first backups of
-    // that group.
-    let comes_later = |name| from.or_create && observation.source_of(name).is_some();
-    desired::managed(observation).any(|name| !(observation.has_arrived(name) || comes_later(name)))
-}
 
 /// The Job that should run now.
 fn job(observation: &Observation) -> Option<Job> {
@@ -105,10 +83,8 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
     }
 }
 
-/// The restore of the next database that has a source of its own.
 fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
-    let name = desired::managed(observation)
-        .find(|name| observation.source_of(name).is_some() && !observation.has_arrived(name))?;
+    let name = next_database(observation)?;
     let (source, store) = observation.source_of(name)?;
     let is_twins =
         |record: &&TwinRecord| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
@@ -174,7 +150,9 @@ pub fn awaits(observation: &Observation, name: &DatabaseName) -> bool {
 pub(super) fn steps(observation: &Observation) -> Vec<Step> {
     let all = [restore_step(observation), import_step(observation)].into_iter().flatten();
     all.filter(|step| match step {
-        Step::StartJob(_) => !awaits_certificates(observation),
+        Step::StartJob(_) => {
+            !awaits_certificates(observation) && log_for_restore::awaited(observation).is_none()
+        }
         _ => for_cutover(observation).is_none(),
     })
     .collect()
@@ -277,6 +255,11 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     }
     if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {
         return Some((Reason::RestoreFailed, wrong.clone()));
+    }
+    let has_begun = jobs::facts(observation, &job).is_some();
+    if let Some(awaited) = log_for_restore::awaited(observation).filter(|_| !has_begun) {
+        let names = list(databases(&job))?;
+        return Some((Reason::Restoring, format!("restoring {names}; {awaited}")));
     }
     let failure =
         observation.backups.restore_failure.as_ref().filter(|failure| failure.id == job.id);

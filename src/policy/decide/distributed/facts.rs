@@ -263,6 +263,9 @@ pub struct Marks {
     pub superseded: Option<String>,
     /// Bytes of log since the last log backup.
     pub log_bytes: Option<i64>,
+    /// The users of upgrade scripts, with blanks between them. `None`: not read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_users: Option<String>,
 }
 
 /// An extended property of a database.

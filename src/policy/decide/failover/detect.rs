@@ -155,8 +155,8 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
         };
         let message = format!(
             "{primary} is unreachable from Quorate{since}, but {witness} is connected to it, so \
-             it stays primary; {}",
-            connection::remedy(view)
+             it stays primary{}",
+            connection::of_primary(view)
         );
         return housekeeping::waiting(view, Reason::PrimaryUnreachable, message).recheck(again);
     }

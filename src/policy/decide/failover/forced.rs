@@ -10,7 +10,9 @@ use crate::{
         Election, Plan, Reason, Step,
         diagnose::View,
         election::{Cause, OldPrimary},
+        health,
         observation::{EXPIRED, GroupFacts, Request},
+        pages,
         reason::{Effect, Severity},
         timing::{
             BUSY_POLL_INTERVAL, SILENT_CANDIDATE_TIMEOUT, STEADY_POLL_INTERVAL, VOTER_TIMEOUT,
@@ -19,7 +21,7 @@ use crate::{
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, election::Forced},
 };
 use std::ops::ControlFlow::{self, Break, Continue};
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 /// How long an election waits for the replica that the user named. After that, the operator closes
 /// the election.
@@ -137,6 +139,24 @@ fn illegal(view: &View<'_>, request: &Request) -> Option<String> {
             own.number
         )
     })
+}
+
+/// The replica that a forced failover would lose least with. `None`: none could be forced.
+pub fn best_target<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
+    let observation = view.observation;
+    let targets = observation.members().filter(|(name, _, own)| {
+        view.mode_of(name).holds_data()
+            && !own.databases.is_empty()
+            && half(own).is_none()
+            && better(view, name, own.number).is_none()
+    });
+    let best = targets.max_by_key(|(name, _, own)| {
+        let ends: Vec<_> = own.databases.values().map(|copy| copy.log_end()).collect();
+        let is_sound = health::symptom(observation, name).is_none();
+        let damage = pages::damage(observation, name);
+        (is_sound, !view.has_gone_back(name), own.number, ends, Reverse((damage, name.ordinal())))
+    });
+    best.map(|(name, ..)| name).filter(|_| view.witness().is_none())
 }
 
 fn half(own: &GroupFacts) -> Option<(&DatabaseName, &str)> {

@@ -13,7 +13,7 @@
 //!    is not promoted while another one may have more log.
 
 use crate::{
-    decide::{Election, Reason, diagnose::list},
+    decide::{Election, Reason, diagnose::list, pages::PageDamage},
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, quorum::Quorum},
 };
 use std::collections::BTreeMap;
@@ -43,6 +43,7 @@ pub struct Vote {
     pub log: BTreeMap<DatabaseName, u128>,
     /// The sum of the redo queues of all databases, in KiB.
     pub redo_queue: i64,
+    pub page_damage: PageDamage,
 }
 
 /// Whether the volume of a voter can have been exchanged since it last had a role.
@@ -153,6 +154,7 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
             preferences.avoid == Some(name),
             answer.version,
             behind(answer),
+            answer.page_damage,
             answer.redo_queue / LARGE_REDO_QUEUE_KIB,
             answer.cordoned,
             answer.redo_queue,

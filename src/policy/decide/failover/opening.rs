@@ -5,8 +5,7 @@ use crate::decide::{
     diagnose::View,
     election::{Cause, OldPrimary},
     maintain::{connection, housekeeping, setup},
-    observation::Replica,
-    timing::{CONTAINER_START_TIMEOUT, STEADY_POLL_INTERVAL},
+    timing::STEADY_POLL_INTERVAL,
 };
 use crate::model::quorum::Quorum;
 
@@ -15,8 +14,7 @@ pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
     (!view.enough_answer()).then(|| blocked(view, Reason::TooFewAnswers, view.count_in_words()))
 }
 
-/// The plan for a group in which no replica may be promoted. Its message says what is missing and
-/// what a user can do.
+/// The plan for a group in which no replica may be promoted. Its message says what is missing.
 pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
     let has_too_few = reason == Reason::TooFewAnswers;
     if let Some(message) = connection::of_voters(view).filter(|_| has_too_few) {
@@ -24,59 +22,7 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
         let (reason, message) = refused.unwrap_or((Reason::CannotConnect, message));
         return housekeeping::waiting(view, reason, message);
     }
-    let usual = || {
-        let mut remedy = reason.remedy().unwrap_or_default().trim_end_matches('.').replace('`', "");
-        remedy.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
-        remedy
-    };
-    let is_back = reason == Reason::ManualFailoverOnly && view.primary().is_some();
-    let better = match is_back {
-        true => Some("apply a Planned Failover, which promotes a replica only if no data is lost"),
-        false => common_remedy(view).filter(|_| has_too_few),
-    };
-    let remedy = better.map_or_else(usual, String::from);
-    housekeeping::waiting(view, reason, format!("{numbers}. To fix: {remedy}"))
-        .recheck(STEADY_POLL_INTERVAL)
-}
-
-/// A better remedy than to start the missing voters, if there is one.
-fn common_remedy(view: &View<'_>) -> Option<&'static str> {
-    let configured = Quorum { commit_quorum: view.configured_commit_quorum(), ..view.quorum() };
-    if view.observation.group.commit_quorum.unwrap_or_default() == 0
-        && configured.is_met_by(view.voting())
-    {
-        return Some(
-            "if the spec has lowered the commit quorum only after the primary was lost, set it \
-             back to 1 for this failover; otherwise start the missing replica, or accept data \
-             loss with a Forced Failover",
-        );
-    }
-    let voters = view.voter_names();
-    let missing = voters.iter().filter(|name| view.member(name).is_none());
-    let missing: Vec<_> = missing.map(|name| view.replica(name)).collect::<Option<_>>()?;
-    let all = |is_so: fn(&Replica) -> bool| missing.len() > 1 && missing.iter().all(|it| is_so(it));
-    if all(|it| it.facts().is_some_and(|facts| facts.databases.is_empty())) {
-        let has_copy = view.observation.answers().any(|facts| !facts.databases.is_empty());
-        return Some(match has_copy {
-            true => {
-                "these replicas have empty volumes; bring their old ones back, or accept data \
-                     loss with a Forced Failover to a replica that has the databases"
-            }
-            false => {
-                "no replica that answers has a database; bring the old volumes back, or delete \
-                      the group and its new PVCs, and apply it again with spec.restoreFrom"
-            }
-        });
-    }
-    let cannot_start = |it: &Replica| {
-        it.pod.error.is_some()
-            && it.pod.node_silent_since.is_none()
-            && it.silent_for >= CONTAINER_START_TIMEOUT
-    };
-    all(cannot_start).then_some(
-        "none of these pods starts; correct what Kubernetes reports of them. A Forced Failover \
-         would not help",
-    )
+    housekeeping::waiting(view, reason, numbers).recheck(STEADY_POLL_INTERVAL)
 }
 
 /// Writes the next election into the record.

@@ -10,6 +10,7 @@ use crate::{
         maintain::{commit_quorum, databases, routing},
         managed::spec_login,
         observation::{EXPIRED, Request},
+        pages::{self, PageDamage},
         pause::{self, OVERRIDE},
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
@@ -68,6 +69,7 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
         let lacks_login = spec_login::absent_on(view, name).is_some();
         (
             lacks_login,
+            pages::damage(view.observation, name),
             redo(name),
             view.version(name),
             view.is_cordoned(name),
@@ -75,7 +77,11 @@ pub fn successor<'a>(view: &View<'a>) -> Option<&'a ReplicaName> {
             name.ordinal(),
         )
     };
-    candidates(view).filter(wanted).min_by_key(best)
+    // A damaged copy is better than none, if the primary is about to stop.
+    let is_fit = |name: &&ReplicaName| {
+        !pages::is_damaged(view.observation, name) || view.is_leaving(view.record.primary())
+    };
+    candidates(view).filter(wanted).filter(is_fit).min_by_key(best)
 }
 
 /// Writes into the status of a `Failover` why it has to wait, if the plan does nothing else for it.
@@ -210,13 +216,13 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
 }
 
 /// The replica that a planned request has to lead to. An election chooses by the log alone, so it
-/// is told whom to take if a candidate lacks a login.
+/// is told whom to take if a candidate lacks a login or has damaged pages.
 fn target_of<'a>(view: &View<'a>, request: &'a Request) -> Option<&'a ReplicaName> {
-    let lacks_login = |name| spec_login::absent_on(view, name).is_some();
-    request
-        .target
-        .as_ref()
-        .or_else(|| successor(view).filter(|_| candidates(view).any(lacks_login)))
+    let is_worse = |name| {
+        spec_login::absent_on(view, name).is_some()
+            || pages::damage(view.observation, name) != PageDamage::None
+    };
+    request.target.as_ref().or_else(|| successor(view).filter(|_| candidates(view).any(is_worse)))
 }
 
 /// Nothing is gained by waiting if clients can write nowhere now, or the primary is about to stop.
@@ -276,6 +282,8 @@ enum NoSwitchover<'a> {
     TargetLeaves(&'a ReplicaName, String),
     #[error("{0} is not a synchronous replica with every database SYNCHRONIZED; eligible now: {1}")]
     TargetBehind(&'a ReplicaName, String),
+    #[error("{0} has damaged pages; see condition PagesIntact")]
+    Damaged(String),
     #[error("too few voters are reachable for an election: {0}; start the missing replicas")]
     TooFewVoters(String),
     #[error("no synchronous secondary has every database SYNCHRONIZED")]
@@ -289,6 +297,9 @@ fn illegal<'a>(view: &View<'_>, target: Option<&'a ReplicaName>) -> Option<NoSwi
     let eligible = || list(&candidates).unwrap_or_else(|| "none".into());
     let ready = candidates.len() as u32;
     let quorum = commit_quorum::wanted(view);
+    let asked = || candidates.iter().filter(|name| target.is_none_or(|target| target == **name));
+    let damaged =
+        list(asked()).filter(|_| asked().all(|name| pages::is_damaged(view.observation, name)));
     Some(match target.filter(|target| !candidates.contains(target)) {
         _ if !view.record.is_settled() => NoSwitchover::Unsettled,
         Some(target) if view.replica(target).is_none() => NoSwitchover::UnknownTarget(target),
@@ -297,7 +308,7 @@ fn illegal<'a>(view: &View<'_>, target: Option<&'a ReplicaName>) -> Option<NoSwi
         None if !view.enough_answer() => NoSwitchover::TooFewVoters(view.count_in_words()),
         None if ready == 0 => NoSwitchover::NoCandidate,
         None if ready < quorum => NoSwitchover::BelowQuorum { quorum, ready },
-        None => return None,
+        None => NoSwitchover::Damaged(damaged?),
     })
 }
 

@@ -8,7 +8,7 @@ use crate::{
         diagnose::View,
         election::{Cause, OldPrimary},
         health::{Symptom, is_healthy, symptom},
-        observation::{GroupDatabase, Work},
+        observation::{GroupDatabase, Replica, Work},
         timing::{DISCONNECT_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{FailoverMode, Mode, ReplicaName, Role, group::HealthCheckLevel},
@@ -60,33 +60,38 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
 
 /// Why an unhealthy primary is not replaced now.
 #[derive(Debug, thiserror::Error)]
-enum KeptPrimary<'a> {
-    #[error("{STAYS} spec.paused is true. To fix: set it to false")]
+pub enum KeptPrimary<'a> {
+    #[error("{STAYS} spec.paused is true")]
     Paused,
-    #[error("{STAYS} spec.failover.healthCheckLevel is {0}. To fix: {BY_HAND}")]
+    #[error("{STAYS} spec.failover.healthCheckLevel is {0}")]
     Level(HealthCheckLevel),
-    #[error("{STAYS} spec.failover.mode is {0}. To fix: {BY_HAND}")]
+    #[error("{STAYS} spec.failover.mode is {0}")]
     Manual(FailoverMode),
     #[error(
         "{STAYS} the last election was also for an unhealthy primary ({0}), so the data or load \
-         may be the cause. To fix: {BY_HAND}"
+         may be the cause"
     )]
     Repeated(&'a str),
     #[error("a failover is due if this lasts {0} s")]
     Early(u64),
-    #[error("{STAYS} too few voters are reachable: {0}. To fix: bring them back")]
+    #[error("{STAYS} too few voters are reachable: {0}")]
     TooFewVoters(String),
-    #[error(
-        "{STAYS} no secondary is known to be healthy and synchronized. To fix: check its error \
-         log, and delete pod {0} to restart it"
-    )]
-    NoSuccessor(&'a ReplicaName),
+    #[error("{STAYS} no secondary is known to be healthy and synchronized")]
+    NoSuccessor,
     #[error("a failover is due after spec.failover.minimumIntervalSeconds")]
     TooSoon,
 }
 
 const STAYS: &str = "it stays primary because";
-const BY_HAND: &str = "check its error log, or switch over with a Planned Failover";
+
+/// `None`: the primary has no symptom, or is being replaced.
+pub fn why_kept<'a>(view: &View<'a>) -> Option<KeptPrimary<'a>> {
+    obstacle(view, &symptom(view.observation, view.record.primary())?)
+}
+
+pub fn has_successor(view: &View<'_>) -> bool {
+    view.enough_answer() && successors(view).next().is_some()
+}
 
 fn obstacle<'a>(view: &View<'a>, symptom: &Symptom) -> Option<KeptPrimary<'a>> {
     let failover = &view.observation.group.failover;
@@ -104,7 +109,7 @@ fn obstacle<'a>(view: &View<'a>, symptom: &Symptom) -> Option<KeptPrimary<'a>> {
         Some(earlier) => KeptPrimary::Repeated(earlier),
         None if is_early => KeptPrimary::Early(check.timeout.as_secs()),
         None if !view.enough_answer() => KeptPrimary::TooFewVoters(view.count_in_words()),
-        None if successors(view).next().is_none() => KeptPrimary::NoSuccessor(primary),
+        None if successors(view).next().is_none() => KeptPrimary::NoSuccessor,
         None if is_soon => KeptPrimary::TooSoon,
         None => return None,
     })
@@ -184,15 +189,35 @@ pub fn restart_former(view: &View<'_>) -> Vec<Step> {
     Step::restart(name, message)
 }
 
-/// What is wrong with a secondary.
-pub fn of_secondary(view: &View<'_>, name: &ReplicaName) -> Option<String> {
-    let Symptom { level, message } = symptom(view.observation, name)?;
-    let remedy = match level {
-        HealthCheckLevel::Database => {
-            "fix the cause; then run ALTER DATABASE .. SET HADR OFF and DROP DATABASE there to \
-             reseed it"
-        }
-        _ => "delete its pod to restart it",
+/// Restarts a secondary that runs and does not answer, one at a time. The primary is left to the
+/// rules above, because it may be serving.
+pub fn restart_unresponsive(view: &View<'_>) -> Vec<Step> {
+    let observation = view.observation;
+    // If no instance answers, Quorate's own network may be at fault.
+    let may = observation.group.failover.health_check.level >= HealthCheckLevel::Unresponsive
+        && observation.answers().next().is_some()
+        && observation.election_age >= NEW_PRIMARY_GRACE_PERIOD
+        && observation
+            .replicas
+            .values()
+            .all(|it| !it.pod.deleting || it.pod.node_silent_since.is_some());
+    let is_due = |(name, replica): &(&ReplicaName, &Replica)| {
+        *name != view.record.primary()
+            && *name != &view.record.last().primary
+            && !replica.pod.deleting
+            // Another restart does not help a pod that has never answered.
+            && replica.pod.gate.is_some()
+            && replica.health.unhealthy_for >= NEW_PRIMARY_GRACE_PERIOD
+            && symptom(observation, name).is_some_and(|it| it.level == HealthCheckLevel::Unresponsive)
+            && !is_needed_for_commits(view, name)
     };
-    Some(format!("{message}. To fix: if this persists, check its error log and {remedy}"))
+    let Some((name, _)) = observation.wanted().find(is_due).filter(|_| may) else { return vec![] };
+    Step::restart(name, format!("{name} runs and does not respond; restarting its pod"))
+}
+
+/// An instance that answers nobody may still harden the log that commits wait for.
+fn is_needed_for_commits(view: &View<'_>, name: &ReplicaName) -> bool {
+    let Some(own) = view.serving() else { return view.witness().is_some() };
+    let others = view.synchronized_secondaries().filter(|other| *other != name).count() as u32;
+    own.synchronized(name) && others < own.commit_quorum
 }

@@ -16,6 +16,7 @@ use crate::{
         health,
         maintain::housekeeping::RESOLVING,
         observation::{Facts, GroupFacts},
+        pages,
         timing::{DISCONNECT_TIMEOUT, STEADY_POLL_INTERVAL},
     },
     model::{Mode, ReplicaName, Role, SequenceNumber, version::parts},
@@ -78,6 +79,7 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
         start: start(view, name, facts, group),
         log: ends.collect(),
         redo_queue: group.redo_queue(),
+        page_damage: pages::damage(view.observation, name),
     }
 }
 

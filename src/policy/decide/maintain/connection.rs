@@ -12,31 +12,11 @@ use crate::{
 const NETWORK: &str =
     "check the network and NetworkPolicies between operator and pod, and the instance's load";
 
-/// Why Quorate cannot ask an instance, if passwords or certificates are the cause.
-fn lacks_access(replica: &Replica) -> Option<&str> {
-    match &replica.probe {
-        Probe::Silent { why, unasked: Some(_), .. } => Some(why),
-        Probe::LoginRefused => Some("it refuses the operator's logins"),
-        Probe::Silent { .. } | Probe::Answered(_) => None,
-    }
-}
-
-/// Whether Kubernetes says that an instance runs, and nothing says that it has stopped.
-fn runs(replica: &Replica) -> bool {
-    let pod = &replica.pod;
-    let has_replied = replica.too_new().is_some() || replica.is_in_upgrade();
-    pod.running
-        && !pod.terminated
-        && !pod.deleting
-        && pod.node_silent_since.is_none()
-        && !has_replied
-}
-
 /// Whether the primary may be serving, for all that Quorate knows. No secondary can tell.
 pub fn primary_may_serve(view: &View<'_>) -> bool {
     let primary = view.replica(view.record.primary());
     let may_serve = primary.is_some_and(|own| {
-        own.facts().is_none() && runs(own) && !view.has_ended(view.record.last())
+        own.facts().is_none() && own.runs() && !view.has_ended(view.record.last())
     });
     may_serve && view.observation.members().next().is_none()
 }
@@ -45,8 +25,9 @@ pub fn primary_may_serve(view: &View<'_>) -> bool {
 pub fn of_voters(view: &View<'_>) -> Option<String> {
     let voters = view.voter_names();
     let replicas = view.observation.replicas.iter().filter(|(name, _)| voters.contains(*name));
-    let unasked: Vec<_> =
-        replicas.filter_map(|(name, it)| Some(format!("{name} ({})", lacks_access(it)?))).collect();
+    let unasked: Vec<_> = replicas
+        .filter_map(|(name, it)| Some(format!("{name} ({})", it.lacks_access()?)))
+        .collect();
     if (unasked.len() + view.voting().len()) as u32 >= view.need() {
         return Some(format!("Quorate cannot query {}", list(unasked)?));
     }
@@ -59,21 +40,19 @@ pub fn of_voters(view: &View<'_>) -> Option<String> {
 
 /// A sentence about a secondary without an answer, if it runs.
 pub fn of_secondary(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<String> {
-    if let Some(why) = lacks_access(replica) {
+    if let Some(why) = replica.lacks_access() {
         return Some(format!("Quorate cannot query {name}: {why}"));
     }
     let is_connected = view.primary()?.members.get(name)?.connected;
-    (replica.facts().is_none() && is_connected && runs(replica)).then(|| {
-        format!(
-            "{name} is unreachable from Quorate, but is connected to the primary. To fix: if this \
-             persists, {NETWORK}"
-        )
-    })
+    (replica.facts().is_none() && is_connected && replica.runs())
+        .then(|| format!("{name} is unreachable from Quorate, but is connected to the primary"))
 }
 
-/// What a person can do about a primary that does not answer, while a secondary is connected to it.
-pub fn remedy<'a>(view: &View<'a>) -> &'a str {
-    view.replica(view.record.primary()).and_then(lacks_access).unwrap_or(NETWORK)
+/// The end of a sentence about a primary that does not answer, if passwords or certificates are the
+/// cause.
+pub fn of_primary(view: &View<'_>) -> String {
+    let why = view.replica(view.record.primary()).and_then(Replica::lacks_access);
+    why.map_or_else(String::new, |why| format!("; {why}"))
 }
 
 /// Restarts a pod whose certificate Quorate rejects, once the Secret has a good one. One pod at a

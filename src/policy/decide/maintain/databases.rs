@@ -7,11 +7,13 @@ use crate::{
         backup::{cutover, restore},
         desired,
         diagnose::{View, follows, list},
+        health,
         observation::{Facts, GroupDatabase, GroupFacts, RECOVERING},
+        pages,
         timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
-        DatabaseName, Mode, ReplicaName, Role, Slot,
+        DatabaseName, Management, Mode, ReplicaName, Role, Slot,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
     },
 };
@@ -61,13 +63,9 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     if let Some(message) = removed::in_words(view, coming(view, own)) {
         return Some((Reason::DatabaseRemoved, message));
     }
-    let suspended =
-        own.databases.iter().filter(|(_, database)| database.suspended).map(|(name, _)| name);
-    if let Some(names) = list(suspended.clone()) {
-        let message = format!(
-            "data movement is suspended for {names}. To fix: on {primary}, run{}",
-            resumes(suspended)
-        );
+    let suspended = own.databases.iter().filter(|(_, database)| database.suspended);
+    if let Some(names) = list(suspended.map(|(name, _)| name)) {
+        let message = format!("data movement is suspended for {names} on {primary}");
         return Some((Reason::Suspended, message));
     }
     if let Some(message) = left_behind_in_words(view) {
@@ -76,9 +74,58 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message))
 }
 
-/// The statements with which a user resumes these databases, each after a blank.
-fn resumes<'a>(names: impl Iterator<Item = &'a DatabaseName>) -> String {
-    names.map(|name| format!(" ALTER DATABASE {} SET HADR RESUME;", name.quoted())).collect()
+fn copies_where<'a>(
+    view: &View<'a>,
+    name: &ReplicaName,
+    is_so: impl Fn(&GroupDatabase) -> bool,
+) -> Vec<&'a DatabaseName> {
+    let copies = view.member(name).into_iter().flat_map(|group| &group.databases);
+    copies.filter(|(_, copy)| is_so(copy)).map(|(database, _)| database).collect()
+}
+
+pub fn suspended_by_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
+    copies_where(view, name, |it| it.suspended && !it.left_behind && !it.suspended_by_server)
+}
+
+/// RESUME would meet the cause again, such as a damaged page (SQL Server docs, "Automatic page
+/// repair"). Copies that wait for their version are left out.
+pub fn suspended_by_server<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
+    let waits = is_resumed_by_update(view, name) || is_too_old(view, name);
+    copies_where(view, name, |it| it.suspended_by_server && !waits)
+}
+
+/// An update suspends copies while versions differ. A damaged page is another cause.
+fn is_resumed_by_update(view: &View<'_>, name: &ReplicaName) -> bool {
+    view.observation.update.since.is_some() && !pages::is_damaged(view.observation, name)
+}
+
+/// The copies that a forced failover has suspended, and that only a person may resume.
+pub fn left_behind<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
+    let waits = view.is_following(name) && !view.record.may_discard() && !is_promoted_stage(view);
+    copies_where(view, name, |it| it.left_behind && waits)
+}
+
+fn is_promoted_stage(view: &View<'_>) -> bool {
+    view.record.cause.forced.is_none()
+        && view.observation.upgrade.as_ref().is_some_and(|it| it.slot == Slot::Stage)
+}
+
+/// The databases of which a replica may hold data that no other has. Of one that does not answer,
+/// the spec and the record tell.
+pub fn unreplicated<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
+    let is_left_behind = view.record.left_behind.contains_key(name);
+    let Some(facts) = view.facts(name) else {
+        let listed = desired::databases(view.observation).into_iter();
+        let own =
+            listed.filter(|(_, management)| is_left_behind || *management == Management::Ignore);
+        return own.map(|(database, _)| database).collect();
+    };
+    let suspended = copies_where(view, name, |it| it.left_behind);
+    let own = facts.databases.iter().filter(|(database, it)| match it.in_group {
+        true => is_left_behind || suspended.contains(database),
+        false => it.state != "RESTORING",
+    });
+    own.map(|(database, _)| database).collect()
 }
 
 /// A sentence about the databases that are still being created.
@@ -137,48 +184,35 @@ fn left_behind_in_words(view: &View<'_>) -> Option<String> {
     let left = list(left.map(|(name, database, copy)| {
         format!("{database} on {name} (its log ends at {})", end(copy))
     }))?;
-    if view.record.cause.forced.is_none()
-        && view.observation.upgrade.as_ref().is_some_and(|it| it.slot == Slot::Stage)
-    {
+    if is_promoted_stage(view) {
         return Some(format!(
             "promoting the stage suspended {left}; the RollingUpgrade resumes data movement"
         ));
     }
-    let remedy = if view.record.may_discard() {
-        "Resuming now"
-    } else {
-        "To fix: save that data (snapshot the volume), then run ALTER DATABASE .. SET HADR RESUME \
-         there"
-    };
-    Some(format!(
-        "the forced failover to {} suspended {left}; resuming discards any commits the primary \
-         lacks. {remedy}",
-        view.record.primary()
-    ))
+    let resuming = if view.record.may_discard() { "; resuming now" } else { "" };
+    Some(format!("the forced failover to {} suspended {left}{resuming}", view.record.primary()))
 }
 
-/// A sentence about copies that are outside the group, on replicas that follow the primary. If such
-/// a copy cannot catch up from the log, it prevents a new one until it is dropped (observed on SQL
-/// Server 2025). Only a user knows whether it may be dropped.
+/// The copies that are outside the group, on a replica that follows the primary. If such a copy
+/// cannot catch up from the log, it prevents a new one until it is dropped (observed on SQL Server
+/// 2025). Only a user knows whether it may be dropped.
+pub fn blocking_copies<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
+    let Some(Facts { group: Some(group), databases, .. }) = view.facts(name) else { return vec![] };
+    let is_free = view.is_following(name)
+        && view.lent_to(name).is_none()
+        && !cutover::holds_seeding(view, name);
+    let is_outside = |database: &&DatabaseName| {
+        databases.get(*database).is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
+            && !copied_to(view, name).any(|copied| copied == *database)
+    };
+    group.databases.keys().filter(is_outside).filter(|_| is_free).collect()
+}
+
 fn blocked_in_words(view: &View<'_>) -> Option<String> {
-    let primary = view.record.primary();
-    let followers = view.observation.members().filter(|(name, _, group)| {
-        follows(group, primary)
-            && view.lent_to(name).is_none()
-            && !cutover::holds_seeding(view, name)
+    let copies = view.observation.members().flat_map(|(name, ..)| {
+        blocking_copies(view, name).into_iter().map(move |database| format!("{database} on {name}"))
     });
-    let copies = list(followers.flat_map(|(name, facts, group)| {
-        let outside = |database: &&DatabaseName| {
-            let copy = facts.databases.get(*database);
-            copy.is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
-                && !copied_to(view, name).any(|copied| copied == *database)
-        };
-        group.databases.keys().filter(outside).map(move |database| format!("{database} on {name}"))
-    }))?;
-    Some(format!(
-        "these copies are not in the group: {copies}. To fix: if this lasts two minutes, run DROP \
-         DATABASE there to reseed from {primary}"
-    ))
+    Some(format!("these copies are not in the group: {}", list(copies)?))
 }
 
 /// Resumes copies that a forced failover suspended, if the user allowed it in the `Failover`, and
@@ -192,9 +226,9 @@ pub fn resume(view: &View<'_>) -> Vec<Step> {
     };
     let forced = copies(view).filter(|(_, _, copy)| copy.left_behind && view.record.may_discard());
     let forced = forced.map(|(name, database, _)| resume(name, database, true));
-    let updates = view.observation.update.since.is_some();
-    let updated = copies(view)
-        .filter(|(name, _, copy)| copy.suspended_by_server && updates && !is_older(view, name));
+    let updated = copies(view).filter(|(name, _, copy)| {
+        copy.suspended_by_server && is_resumed_by_update(view, name) && !is_older(view, name)
+    });
     forced.chain(updated.map(|(name, database, _)| resume(name, database, false))).collect()
 }
 
@@ -293,6 +327,10 @@ pub fn not_online(view: &View<'_>) -> Option<String> {
             view.record.primary()
         ));
     }
+    // The diagnosis knows whether a failover is due.
+    if let Some(symptom) = health::symptom(view.observation, view.record.primary()) {
+        return Some(symptom.message);
+    }
     Some(format!(
         "on {} {others}. To fix: if this persists, check its error log, or switch over with a \
          Planned Failover",
@@ -361,17 +399,11 @@ fn keeps_up(database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
 
 /// The end of a sentence about a replica whose copies are suspended. Empty if none is.
 fn suspended_in_words(view: &View<'_>, name: &ReplicaName) -> String {
-    let copies = view.member(name).into_iter().flat_map(|group| &group.databases);
-    let is_resumed = |copy: &GroupDatabase| {
-        copy.left_behind || copy.suspended_by_server && view.observation.update.since.is_some()
-    };
-    let suspended = copies.filter(|(_, copy)| copy.suspended && !is_resumed(copy));
-    let resume = resumes(suspended.map(|(database, _)| database));
-    if resume.is_empty() {
-        resume
-    } else {
-        format!(": data movement is suspended. To fix: on {name}, run{resume}")
+    if let Some(names) = list(suspended_by_server(view, name)) {
+        return format!(": SQL Server has suspended {names} there after an error");
     }
+    list(suspended_by_person(view, name))
+        .map_or_else(String::new, |names| format!(": data movement is suspended for {names}"))
 }
 
 /// A sentence about what an incomplete replica lacks, with SQL Server's reason why the last copy

@@ -2,7 +2,12 @@
 
 use super::databases;
 use crate::{
-    decide::{Reason, Step, diagnose::View, distributed::link_name, growth, twin},
+    decide::{
+        Reason, Step,
+        diagnose::{View, list},
+        distributed::link_name,
+        growth, twin,
+    },
     model::{
         DatabaseName, FenceState, Mode, ReplicaName,
         backup::size_in_words,
@@ -51,10 +56,24 @@ pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
     ])
 }
 
-/// Whether a replica has to stay out of the group, because it would be given up at once.
-pub fn keeps_out(view: &View<'_>, mode: Mode) -> bool {
+/// Whether a replica has to stay out of the group, because it would be given up at once. One that
+/// was given up stays out until the log is seen to have room.
+pub fn keeps_out(view: &View<'_>, name: &ReplicaName, mode: Mode) -> bool {
     let load = view.observation.progress.primary.as_ref();
-    mode == Mode::Asynchronous && load.is_some_and(|it| it.logs.is_nearly_full())
+    mode == Mode::Asynchronous
+        && load.map_or_else(|| was_given_up(view, name), |it| it.logs.is_nearly_full())
+}
+
+/// Says that the log of a database on the primary cannot grow, so that writes get error 9002.
+pub fn full(view: &View<'_>) -> Option<String> {
+    let logs = &view.observation.progress.primary.as_ref()?.logs;
+    let own = view.primary()?;
+    let names = list(logs.full().filter(|name| own.databases.contains_key(*name)))?;
+    Some(format!(
+        "the log of {names} on {} is full (error 9002). To fix: raise its size in spec.storage or \
+         its MAXSIZE, or end what log_reuse_wait_desc names, and back up the log",
+        view.record.primary()
+    ))
 }
 
 /// Whether a replica of the spec was given up, and may come back although an upgrade runs.

@@ -96,7 +96,7 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     let fit = requirements::unmet(view.observation).is_none();
     for (name, mode) in &view.observation.group.replicas {
         let may_join = fit
-            && !held_log::keeps_out(view, *mode)
+            && !held_log::keeps_out(view, name, *mode)
             && (!has_upgrade || held_log::was_given_up(view, name));
         if may_join && !own.members.contains_key(name) && setup::ready(view.observation, name) {
             if mode.votes() {
@@ -136,7 +136,7 @@ pub fn difference(view: &View<'_>) -> Option<String> {
     let comes =
         wanted.keys().filter(|name| !own.members.contains_key(*name)).map(|name| {
             match view.error_of(name) {
-                _ if held_log::keeps_out(view, view.mode_of(name)) => {
+                _ if held_log::keeps_out(view, name, view.mode_of(name)) => {
                     format!("{name} joins once a log backup has freed the primary's log")
                 }
                 None => format!("{name} has yet to join"),

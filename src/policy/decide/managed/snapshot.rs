@@ -90,17 +90,15 @@ pub(super) fn synchronize<'a>(
             goals.push(Goal { replica, items: applied(&replica.live, replica.stored) });
             continue;
         }
-        let event = event(replica, &snapshot);
+        let events = events(observation, replica, &snapshot);
         let mut store =
             Difference::change(view, replica.name, ObjectChange::StoreSnapshot { kind, snapshot });
         // A version stands for one content only, because the primary stores it first.
         if !was_primary && next != known {
             store.steps.clear();
         }
-        differences.push(match event {
-            Some((reason, message)) => store.announced(reason, message),
-            None => store,
-        });
+        let announce = |store: Difference, (reason, message)| store.announced(reason, message);
+        differences.push(events.into_iter().fold(store, announce));
     }
     goals
 }
@@ -317,19 +315,23 @@ fn is_impossible(observation: &Observation, entry: &Entry) -> bool {
 }
 
 /// What storing these entries on a replica undoes or drops.
-fn event(replica: &ReplicaItems<'_>, next: &StoredSnapshot) -> Option<(Reason, String)> {
+fn events(
+    observation: &Observation,
+    replica: &ReplicaItems<'_>,
+    next: &StoredSnapshot,
+) -> Vec<(Reason, String)> {
     if replica.stored.msdb == Msdb::Replaced {
         let message = format!(
             "msdb on {} was rebuilt or restored, so its jobs are set back to the group's. To keep \
              a job as msdb has it, list it in spec.serverObjects.exclude",
             replica.name
         );
-        return Some((Reason::ObjectOverwritten, message));
+        return vec![(Reason::ObjectOverwritten, message)];
     }
-    match next.was_primary {
-        true => dropped(replica.stored, next).map(|it| (Reason::ObjectDropped, it)),
-        false => overwritten(replica, next).map(|it| (Reason::ObjectOverwritten, it)),
-    }
+    let dropped = dropped(replica.stored, next).filter(|_| next.was_primary);
+    let dropped = dropped.map(|message| (Reason::ObjectDropped, message));
+    let overwritten = overwritten(observation, replica, next);
+    dropped.into_iter().chain(overwritten.map(|it| (Reason::ObjectOverwritten, it))).collect()
 }
 
 /// A sentence about the logins, roles and jobs whose drop the primary records.
@@ -344,16 +346,34 @@ fn dropped(before: &StoredSnapshot, next: &StoredSnapshot) -> Option<String> {
     ))
 }
 
-/// A sentence about an object that somebody has changed on a replica, and that is set back.
-fn overwritten(replica: &ReplicaItems<'_>, next: &StoredSnapshot) -> Option<String> {
+/// A sentence about the objects that somebody has changed on a replica, and that are set back.
+fn overwritten(
+    observation: &Observation,
+    replica: &ReplicaItems<'_>,
+    next: &StoredSnapshot,
+) -> Option<String> {
     let ReplicaItems { name, stored, live } = replica;
-    let mut new = next.pending.difference(&stored.pending).filter(|_| stored.pending.is_empty());
-    let key = new.find(|key| !is_alike(live.get(*key), wanted(&stored.entries, key)))?;
-    let object = &next.entries.get(key)?.item.object;
+    // The parts of a login change with it, so they differ while that is pending.
+    let is_applied = |key: &str| !stored.pending.iter().any(|other| owner(other) == owner(key));
+    let changed = next
+        .pending
+        .iter()
+        .filter(|key| is_applied(key) && !is_alike(live.get(*key), wanted(&stored.entries, key)));
+    let objects = list(changed.filter_map(|key| Some(&next.entries.get(key)?.item.object)))?;
+    let place = match imported::secret(observation) {
+        Some(secret) => format!("in Secret {secret}, or after the cutover"),
+        None if !twin::takes_writes(observation) => "on the leader".into(),
+        None => "on the primary".into(),
+    };
     Some(format!(
-        "{object} differs on {name}, and is replaced by the group's version. To keep a change, \
-         make it on the primary"
+        "{objects:.600} differs on {name}, and is replaced by the group's version. To keep a \
+         change, make it {place}"
     ))
+}
+
+/// The key of the login or role of which a key is a part, or else the key itself.
+fn owner(key: &str) -> &str {
+    key.split_once(PART).map_or(key, |(owner, _)| owner)
 }
 
 /// A login of the spec can reach a secondary first.

@@ -86,10 +86,13 @@ fn missing(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differe
         true => Some(imported::sid(view.observation, &login.name)?),
         false => on_primary.logins.get(&login.name),
     };
-    let steps = match sid {
+    let mut steps = match sid {
         Some(sid) => lacking(view, login).map(|name| ensure(name, Some(sid))).collect(),
         None => vec![ensure(view.record.primary(), anywhere)],
     };
+    if sid.is_none() && anywhere.is_some() {
+        steps.extend(granted(view, login, &format!("is created on {}", view.record.primary())));
+    }
     let (secret, key) = &login.password_secret;
     let message = format!(
         "login {} is not on {without} yet; it needs key {key} of Secret {secret}, with a password \
@@ -120,8 +123,36 @@ fn users(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differenc
         login: name.clone(),
         roles: roles.map(|(database, roles)| (database.clone(), roles.clone())).collect(),
     };
-    let steps = [ensure].into_iter().chain(events).filter(|_| unlike.is_some()).collect();
+    let granted = list(lacking_access(on_primary, login))
+        .and_then(|databases| granted(view, login, &format!("gets its access to {databases}")));
+    let steps = [ensure].into_iter().chain(events).chain(granted);
+    let steps = steps.filter(|_| unlike.is_some()).collect();
     Some(Difference { steps, ..Difference::new(Reason::LoginMissing, message) })
+}
+
+/// The event for access that a DBA may have taken away on purpose.
+fn granted(view: &View<'_>, login: &Login, what: &str) -> Option<Step> {
+    let name = &login.name;
+    let message = format!(
+        "login {name} {what}, as spec.logins says. To take that away, remove it there first"
+    );
+    let may_be_undone = view.observation.has_served() && name.as_str() != backup::LOGIN;
+    may_be_undone.then_some(Step::EmitEvent { reason: Reason::AccessGranted, message })
+}
+
+/// Databases in which a login has no user, or lacks a role.
+fn lacking_access<'a>(
+    on_primary: &'a Facts,
+    login: &'a Login,
+) -> impl Iterator<Item = &'a DatabaseName> {
+    unlike_users(on_primary, login).filter(|database| {
+        let users = on_primary.databases.get(*database).and_then(|facts| facts.users.as_ref());
+        let roles = login.databases.get(*database).into_iter().flatten();
+        users.and_then(|users| users.get(login.name.as_str())).is_none_or(|user| {
+            let has = |role: &String| user.roles.iter().any(|it| it.eq_ignore_ascii_case(role));
+            !roles.into_iter().all(has)
+        })
+    })
 }
 
 /// The owner of a database is its `dbo`, and can have no other user there.

@@ -103,6 +103,8 @@ pub struct BackupRequest {
     pub name: String,
     pub uid: String,
     pub keep_days: Option<u32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_log: bool,
     /// The message in its status.
     #[serde(rename = "told")]
     pub message: Option<String>,

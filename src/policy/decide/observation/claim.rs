@@ -10,6 +10,9 @@ pub type Claims = BTreeMap<String, ClaimFacts>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimFacts {
     pub uid: Option<String>,
+    /// When it was created, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<i64>,
     /// It was deleted, and stays only until its pod has ended.
     pub is_terminating: bool,
     /// A StatefulSet or a pod owns it, so it is deleted with the group.

@@ -25,7 +25,9 @@ pub use facts::{
     OrphanedUser, Partner, RECOVERING, Server, Setup, Stored,
 };
 pub use pod::{FailedPod, ImageCheck, Pod, UpdateFacts, Volume};
-pub use replica::{Diagnosis, InstanceHealth, LoginRefusal, Probe, Replica, Unasked};
+pub use replica::{
+    InstanceHealth, LoginRefusal, PageCounts, Pages, Probe, Replica, ServerHealth, Unasked,
+};
 pub use upkeep::UpkeepFacts;
 pub use version::{OtherVersion, VersionState};
 
@@ -177,6 +179,9 @@ pub struct Observation {
     pub long_transaction: Option<crate::model::pause::PauseDelay>,
     #[serde(default, skip_serializing_if = "progress::ProgressFacts::is_empty")]
     pub progress: progress::ProgressFacts,
+    /// What each replica has said of damaged pages, or why it refuses to.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pages: BTreeMap<ReplicaName, Result<Pages, String>>,
     /// The public certificates of the instances, as stored in the Secret `<name>-certificates`
     /// (DER, lower-case hex).
     pub certificates: BTreeMap<ReplicaName, String>,
@@ -401,6 +406,7 @@ impl Observation {
             postponed: false,
             spec_error: None,
             long_transaction: None,
+            pages: BTreeMap::new(),
             progress: Default::default(),
             certificates: BTreeMap::new(),
         }

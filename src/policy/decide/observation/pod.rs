@@ -36,6 +36,9 @@ pub struct Pod {
     /// volume may be there.
     #[serde(default)]
     pub waits_for_node: bool,
+    /// The first nodes that are cordoned, if the pod has no node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cordoned_nodes: Vec<String>,
     /// When the node stopped reporting to Kubernetes, in seconds since 1970. `None`: it reports.
     pub node_silent_since: Option<i64>,
     /// The image of SQL Server.

@@ -1,9 +1,9 @@
 //! What is known of one replica.
 
 use super::{Facts, Pod};
-use crate::model::{Mode, format::TooNew};
+use crate::model::{DatabaseName, Mode, format::TooNew};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// One replica, as observed in Kubernetes and in SQL Server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub struct Replica {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceHealth {
     /// `None`: it was not checked, or could not be.
-    pub diagnosis: Option<Diagnosis>,
+    pub diagnosis: Option<ServerHealth>,
     /// How long it has had a symptom (`health::symptom`).
     pub unhealthy_for: Duration,
     /// How long it has passed every check.
@@ -55,13 +55,24 @@ pub struct InstanceHealth {
 
 /// The outcome of `sp_server_diagnostics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Diagnosis {
+pub enum ServerHealth {
     /// Component `system` is clean, or has a warning.
     Clean,
     SystemError,
     /// No answer within `healthCheckTimeoutSeconds`, although the instance has accepted connections
     /// all the while.
     Unanswered,
+}
+
+/// The databases of the group in which an instance has found damaged pages.
+pub type Pages = BTreeMap<DatabaseName, PageCounts>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageCounts {
+    /// Pages that are still damaged.
+    pub damaged: i64,
+    /// Pages that were repaired within a week.
+    pub repaired: i64,
 }
 
 /// Why the operator has not asked an instance.
@@ -128,6 +139,31 @@ impl Probe {
 }
 
 impl Replica {
+    /// Why Quorate cannot ask the instance, if passwords or certificates are the cause.
+    pub fn lacks_access(&self) -> Option<&str> {
+        match &self.probe {
+            Probe::Silent { why, unasked: Some(_), .. } => Some(why),
+            Probe::LoginRefused => Some("it refuses the operator's logins"),
+            Probe::Silent { .. } | Probe::Answered(_) => None,
+        }
+    }
+
+    /// Whether Kubernetes says that the instance runs, and nothing says that it has stopped.
+    pub fn runs(&self) -> bool {
+        let pod = &self.pod;
+        let has_replied = self.too_new().is_some() || self.is_in_upgrade();
+        pod.running
+            && !pod.terminated
+            && !pod.deleting
+            && pod.node_silent_since.is_none()
+            && !has_replied
+    }
+
+    /// Whether the instance runs and is silent, for a reason that Quorate does not know.
+    pub fn may_be_cut_off(&self) -> bool {
+        self.facts().is_none() && self.runs() && self.lacks_access().is_none()
+    }
+
     /// A replica of the spec that is observed for the first time.
     pub fn new(mode: Mode, pod: Pod, probe: Probe) -> Self {
         let zero = Duration::ZERO;

@@ -79,8 +79,21 @@ reasons! {
         "Fix the reported cause. Clients may be unaffected.";
     ReplicaUnhealthy: Warning [Unsynchronized, YieldsUpdate, Rank(3)],
         "A secondary has a damaged database or a system error, or hangs.",
-        "Prefers other replicas in a failover, and keeps its data.",
+        "Prefers other replicas in a failover, and keeps its data. Restarts one that hangs, unless \
+         commits wait for it.",
         "Check its error log. Drop a damaged copy to reseed it; otherwise restart the pod.";
+    PagesDamaged: Warning [],
+        "A replica has pages that SQL Server could not read, and has not repaired.",
+        "Prefers other replicas in a failover, and refuses a planned switchover to it.",
+        "Run `kubectl quorate rebuild` for it. If it is the primary, switch over first.";
+    PagesRepaired: Warning [],
+        "SQL Server has repaired pages of a replica within a week, so its disk may be failing.",
+        "Prefers other replicas in a failover.",
+        "Run `kubectl quorate rebuild` for it. If it is the primary, switch over first.";
+    ActionRequired: Warning [],
+        "The diagnosis has a new remedy. The event has the whole diagnosis.",
+        "Waits for you.",
+        "Run the command in the message.";
     Rejoining: Note [Restarting, Rank(4)],
         "A replica is up but has not rejoined the primary yet.",
         "Reconnects it. If that fails, restarts its mirroring endpoint. After five minutes, may \
@@ -312,11 +325,16 @@ reasons! {
     VolumeTerminating: Stalled [],
         "A PVC was deleted. Kubernetes keeps it only until its pod ends.",
         "Stops no pod that may hold the only copy of some data, and does not hibernate.",
-        "Run `kubectl quorate restart`, which reseeds one replica at a time on a new volume.";
+        "Run `kubectl quorate restart`, which reseeds one replica at a time on a new volume. If a \
+         replica would keep one of its two PVCs, run `kubectl quorate rebuild` instead.";
     VolumeMissing: Stalled [],
         "The PVC of a replica does not exist.",
         "Nothing. The replica starts empty, and is reseeded if another has the data.",
         "If its volume is left, create the PVC again. If all are lost, restore from backups.";
+    LogVolumeLost: Warning [],
+        "The log PVC of a replica was deleted and created again, and its data PVC was not.",
+        "Nothing. The replica cannot open its databases.",
+        "Run `kubectl quorate rebuild` for it.";
     VolumeNotRetained: Warning [],
         "`storage.deletionPolicy` is Retain, but a PVC still belongs to a StatefulSet.",
         "Removes that owner, also while the group is paused, hibernated or invalid.",
@@ -404,13 +422,13 @@ reasons! {
         "Applies it, once what it needs is there.",
         "If it persists, create what the message names.";
     NotRead: Note [Unknown],
-        "The server objects of a replica or twin have not been read since it last changed.",
+        "The server objects or suspect pages of a replica or twin have not been read yet.",
         "Reads them when it is reachable and the group has a primary.";
     NotCompared: Note [Unknown],
         "The group is the stage of an upgrade that has not switched.",
         "The upgrade copies production's logins and jobs. Changes on the stage are not passed on.";
     ReadFails: Warning [Unknown],
-        "An instance refuses a query for its server objects.",
+        "An instance refuses a query for its server objects or suspect pages.",
         "Changes nothing of that kind there, and retries every 30 s.",
         "Resolve the reported error.";
     ObjectRefused: Warning [],
@@ -418,9 +436,10 @@ reasons! {
         "Applies the others, and retries every 30 s.",
         "Correct it, or create what it needs on that replica.";
     ObjectOverwritten: Warning [],
-        "A login or job was changed on a secondary, or on two primaries in turn.",
+        "A login or job was changed on a secondary, on two primaries in turn, on a follower, or \
+         during an import.",
         "Replaces it with the group's version.",
-        "Make changes through the `-rw` Service.";
+        "Make the change where the event says.";
     ObjectDropped: Note [],
         "A login, server role or job was dropped on the primary, on the leader, or from the Secret \
          of an import.",
@@ -528,6 +547,14 @@ reasons! {
         "Log retained for an asynchronous replica used 85 % of the room that the log has.",
         "Removes the replica, and adds it again once a log backup has freed the log.",
         "Bring the replica back. If condition `Ready` then names its old copies, drop them.";
+    LogFull: Warning [],
+        "The log of a database cannot grow, so writes get error 9002.",
+        "Expands the volume, if `maxSize` allows it.",
+        "Give the log more room, or end what keeps it, and back up the log.";
+    SecondariesLag: Warning [],
+        "Every readable secondary lags by more than `secondaryMaxLagSeconds`.",
+        "Leaves Service `-ro` without an endpoint.",
+        "Send readers to `-rw`, or raise the limit.";
     LogNotTruncated: Warning [],
         "A log takes over a tenth of its volume, and waits for a backup, a replica or a \
          transaction. Checked with `maxSize`, or if a volume is 80% full.",
@@ -654,13 +681,17 @@ reasons! {
         "A user has a fixed database role that the spec does not list.",
         "Revokes the role.",
         "To restore it, list it in `spec.logins[].databases[].roles`.";
+    AccessGranted: Note [],
+        "A login, user or role membership of `spec.logins` is new, or somebody has removed it.",
+        "Creates it.",
+        "To take it away, remove it from `spec.logins` first.";
     LoginDisabled: Note [],
         "A login was dropped, disabled or denied access on the leader twin.",
         "Disables it in this group, and ends its sessions.",
         "If it was dropped there, you may drop it here.";
     InstanceRestarted: Note [],
         "An instance needs a restart: it cannot be promoted after OFFLINE, was replaced as \
-         unhealthy, or its certificate is rejected.",
+         unhealthy, does not respond, or its certificate is rejected.",
         "Deletes the pod and keeps its volume.";
     RejoiningFromScratch: Note [],
         "A replica failed to reconnect for five minutes, or its sequence number is too high.",

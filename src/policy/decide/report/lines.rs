@@ -6,6 +6,7 @@ use crate::{
         desired,
         diagnose::View,
         maintain::{databases, removed},
+        pages,
     },
     model::{
         Management, ReplicaName,
@@ -28,12 +29,14 @@ pub fn replica(view: &View<'_>, name: &ReplicaName, behind: Vec<String>) -> Repl
         name: name.to_string(),
         role: Some(role),
         mode: Some(view.mode_of(name).to_string()),
+        damaged_pages: pages::count_damaged(view.observation, name),
         synchronized: is_primary || serving.is_some_and(|own| own.synchronized(name)),
         connected: is_primary || view.is_following(name),
         sequence_number: group.map(|group| group.number.to_string()),
         version: facts.map(|facts| facts.server.version.clone()),
         format: facts.map(|facts| facts.setup.format.number),
         reseeding: databases::reseeding(view, name).map(ToString::to_string).collect(),
+        unreplicated: databases::unreplicated(view, name).iter().map(ToString::to_string).collect(),
         behind,
         silent_since: view.replica(name).and_then(|replica| time(replica.silent_since?)),
         // `silent_since` has the time.

@@ -7,14 +7,18 @@ pub mod orphans;
 pub(super) mod spread;
 pub mod warnings;
 
+pub use super::condition::Condition;
+
 use super::{
     Election, Observation, Plan, Reason, Step,
     backup::restore,
     desired,
     diagnose::View,
+    diagnosis,
     failover::unhealthy,
-    maintain::{commit_quorum, connection, databases, fence, migration, routing},
+    maintain::{commit_quorum, connection, databases, fence, held_log, migration, routing},
     managed::{self, spec_login},
+    pages,
     reason::{Effect, Severity},
     rollout::update::{self, UpdateProgress},
     twin, volumes,
@@ -22,27 +26,10 @@ use super::{
 use crate::model::{
     Mode, ReplicaName,
     condition::ConditionType,
+    diagnosis::{ALSO, Diagnosis},
     quorum,
     status::{DatabaseStatus, ReplicaStatus},
 };
-
-/// A condition in the status. Some conditions are present only while they are True.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Condition {
-    pub kind: ConditionType,
-    /// `None`: nobody knows.
-    pub status: Option<bool>,
-    pub reason: Reason,
-    /// One sentence.
-    pub message: String,
-}
-
-impl Condition {
-    /// A condition that is True if its reason is `good`.
-    fn new(kind: ConditionType, good: Reason, (reason, message): (Reason, String)) -> Self {
-        Self { kind, status: Some(reason == good), reason, message }
-    }
-}
 
 /// The status of a group, without the record of elections and without facts that only Kubernetes
 /// has.
@@ -50,6 +37,7 @@ impl Condition {
 pub struct Report {
     /// The conditions, in the order in which users see them.
     pub conditions: Vec<Condition>,
+    pub diagnosis: Diagnosis,
     /// The primary, if it serves or if only the operator cannot reach it.
     pub primary: Option<ReplicaName>,
     /// The replicas, sorted by name.
@@ -87,10 +75,12 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     };
     let version = view.primary_facts().map(|facts| facts.server.version.clone());
     let update = update::progress(&view, plan);
-    let mut conditions = conditions(&view, plan, routed, synchronized, wanted);
+    let (mut conditions, diagnosis) = conditions(&view, plan, routed, synchronized, wanted);
     conditions.push(updated(update.as_ref(), plan));
     let of_volumes = volumes::problems(observation);
     conditions.push(volumes_intact(observation, of_volumes.first()));
+    let (status, reason, message) = pages::condition(observation);
+    conditions.push(Condition { kind: ConditionType::PagesIntact, status, reason, message });
     let mut differences = Vec::new();
     for (kind, own) in managed::by_condition(&view) {
         let (status, reason, message) = objects::condition(kind, &own);
@@ -99,6 +89,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     }
     Report {
         conditions,
+        diagnosis,
         primary: (serving.is_some() || may_serve(&view, plan)).then(|| record.primary().clone()),
         replicas: observation
             .replicas
@@ -116,6 +107,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
             .chain(lasting(observation, plan))
             .chain(objects::warnings(&differences))
             .filter(|_| plan.reason != Reason::Hibernated)
+            .chain(pages::problem(observation))
             .chain(of_volumes)
             .collect(),
         update,
@@ -173,8 +165,8 @@ fn conditions(
     routed: bool,
     synchronized: u32,
     wanted: u32,
-) -> Vec<Condition> {
-    let available = available(view, plan, routed);
+) -> (Vec<Condition>, Diagnosis) {
+    let mut available = available(view, plan, routed);
     let healthy_if = |kind, found| Condition::new(kind, Reason::Healthy, found);
     let in_sync =
         healthy_if(ConditionType::Synchronized, synchronization(view, plan, synchronized, wanted));
@@ -189,8 +181,12 @@ fn conditions(
     let rests = plan.reason.is_idle() || matches!(plan.reason, Reason::Paused | Reason::Hibernated);
     let risk = volumes::risk(view.observation).filter(|_| rests);
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
-    let (reason, why) =
-        not_routed.or(risk).or(fails).unwrap_or_else(|| (plan.reason, plan.message.clone()));
+    let full = held_log::full(view).filter(|_| rests).map(|why| (Reason::LogFull, why));
+    let (reason, why) = not_routed
+        .or(full)
+        .or(risk)
+        .or(fails)
+        .unwrap_or_else(|| (plan.reason, plan.message.clone()));
     let stalled = [plan.reason, reason].iter().any(|it| it.severity() == Severity::Stalled);
     let complete = reason.is_idle()
         || reason == Reason::Hibernated
@@ -198,21 +194,33 @@ fn conditions(
     let all = available.status == Some(true)
         && in_sync.status == Some(true)
         && quorum.status == Some(true);
-    let message = match (why.is_empty(), failing) {
-        (true, _) if desired::awaits_upgrade(view.observation) => format!(
+    let why = match failing.filter(|_| reason == plan.reason && !why.is_empty()) {
+        Some(failing) => format!("{why}{ALSO}{failing}"),
+        None => why,
+    };
+    let is_blind = plan.reason == Reason::CannotConnect && may_serve(view, plan);
+    let is_unknown = is_blind || migration::leave_untouched(view.observation).is_some();
+    if is_unknown {
+        available.status = None;
+    }
+    let diagnosis = diagnosis::of(view, reason, &why, &available);
+    let why = diagnosis.to_string();
+    if diagnosis.outage {
+        available.message.clone_from(&why);
+    }
+    let message = match why.is_empty() {
+        true if desired::awaits_upgrade(view.observation) => format!(
             "{}; the group has no databases until a RollingUpgrade copies them here; to begin with empty ones, apply it without spec.stageOf",
             available.message
         ),
-        (true, _) => format!("{}; {}", available.message, in_sync.message),
-        (false, Some(failing)) if reason == plan.reason => format!("{why}; {failing}"),
-        (false, _) => why.clone(),
+        true => format!("{}; {}", available.message, in_sync.message),
+        false => why.clone(),
     };
     let ready =
         Condition { kind: ConditionType::Ready, status: (all && complete).into(), reason, message };
     let because = |kind| Condition { kind, status: Some(true), reason, message: why.clone() };
     let mut details = [available, in_sync, ready_to_fail_over, quorum];
-    let is_blind = plan.reason == Reason::CannotConnect && may_serve(view, plan);
-    if is_blind || migration::leave_untouched(view.observation).is_some() {
+    if is_unknown {
         details = details.map(|detail| Condition { status: None, ..because(detail.kind) });
     }
     if view.observation.is_stopped() {
@@ -235,7 +243,7 @@ fn conditions(
     conditions.extend(
         differing.map(|it| Condition::new(ConditionType::LoginsDiffer, Reason::LoginsDiffer, it)),
     );
-    conditions
+    (conditions, diagnosis::complete(view, diagnosis, reason))
 }
 
 fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
@@ -281,12 +289,15 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
     if let Some(message) = below_commit_quorum(view) {
         return condition(Some(false), Reason::CommitQuorumLost, message);
     }
+    if let Some(message) = held_log::full(view) {
+        return condition(Some(false), Reason::LogFull, message);
+    }
     let present = view.connected_to_primary().len() as u32 + 1;
     let majority = quorum::majority(view.voters());
     if own.commit_pending && present < majority {
         let message = format!(
             "writes are blocked: only {present} of the {majority} voters (including the primary) \
-             needed for a configuration change are connected; start a missing replica"
+             needed for a configuration change are connected"
         );
         return condition(Some(false), Reason::ConfigurationQuorumLost, message);
     }

@@ -92,6 +92,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warn(Reason::DelayedDurability, delayed_durability(view));
     warn(Reason::VolumeNearlyFull, nearly_full(view));
     warn(Reason::RedoBlocked, progress::blocked_redo(view.observation));
+    warn(Reason::SecondariesLag, progress::readers_locked_out(view));
     warn(Reason::SeedingLacksRoom, held_log::lacks_room(view));
     warn(Reason::VolumePending, view.observation.pending_volume.clone());
     warn(Reason::LogBackupOverdue, overdue(view));

@@ -16,6 +16,7 @@ use crate::{
         maintain::databases,
         managed,
         observation::{FailedPod, Pod, Replica},
+        pages,
         part::{Addition, Finding},
         pause,
         reason::{Effect, Severity},
@@ -343,6 +344,13 @@ fn hand_over(
     let group = &view.observation.group;
     let converts = conversion(view);
     let Some(target) = switchover::successor(view) else {
+        let mut synchronized = view.synchronized_secondaries();
+        if let Some(damaged) = synchronized.find(|it| pages::is_damaged(view.observation, it)) {
+            let why = format!("{primary} is primary, and {damaged} has damaged pages");
+            let how =
+                format!("kubectl quorate rebuild {} {damaged} -n {}", group.name, group.namespace);
+            return waits(Reason::AwaitingRestart, format!("{why}. To continue: {how}"));
+        }
         let why = format!("{primary} is primary, and no synchronized secondary can take over");
         let how = "add a synchronous replica, or accept downtime";
         let converts = converts.map_or_else(String::new, |converts| format!("; {converts}"));

@@ -15,6 +15,7 @@ use super::{
     timing::{BUSY_POLL_INTERVAL, STEADY_POLL_INTERVAL},
     twin,
 };
+use crate::model::diagnosis::ALSO;
 use parts::{PARTS, Runs};
 use std::{
     collections::BTreeMap,
@@ -81,7 +82,9 @@ fn condition(mut waits: Vec<(Concern, Reason, String)>) -> (Reason, String) {
         return (Reason::Healthy, String::new());
     };
     message.extend(
-        waits.filter(|it| is_joint(first) && it.0 == first).map(|(.., more)| format!("; {more}")),
+        waits
+            .filter(|it| is_joint(first) && it.0 == first)
+            .map(|(.., more)| format!("{ALSO}{more}")),
     );
     (reason, message)
 }

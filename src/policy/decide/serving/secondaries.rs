@@ -3,8 +3,8 @@
 use crate::{
     decide::{
         Reason,
-        diagnose::{View, utc},
-        failover::unhealthy,
+        diagnose::{View, by_cause},
+        health,
         maintain::{connection, databases},
         observation::Replica,
     },
@@ -18,21 +18,23 @@ pub fn problems(view: &View<'_>) -> Vec<(Reason, String)> {
         .observation
         .wanted()
         .filter(|(name, _)| *name != view.record.primary() && is_member(*name));
-    secondaries.filter_map(|(name, replica)| problem_of(view, name, replica)).collect()
+    let (down, problems): (Vec<_>, Vec<_>) = secondaries
+        .filter_map(|(name, replica)| Some((name, problem_of(view, name, replica)?)))
+        .partition(|(_, (reason, _))| *reason == Reason::ReplicaDown);
+    let down = by_cause(down.into_iter().map(|(name, _)| (name, view.error_of(name))));
+    let down = down.into_iter().map(|(names, error)| {
+        (Reason::ReplicaDown, view.silence_in_words(&names, error.as_deref()))
+    });
+    down.chain(problems.into_iter().map(|(_, problem)| problem)).collect()
 }
 
 fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, String)> {
-    if let Some(message) = unhealthy::of_secondary(view, name) {
-        Some((Reason::ReplicaUnhealthy, message))
+    if let Some(symptom) = health::symptom(view.observation, name) {
+        Some((Reason::ReplicaUnhealthy, symptom.message))
     } else if let Some(message) = connection::of_secondary(view, name, replica) {
         Some((Reason::CannotConnect, message))
     } else if replica.facts().is_none() {
-        let since = replica
-            .silent_since
-            .map(utc)
-            .map_or_else(String::new, |since| format!(" since {since}"));
-        let error = view.error_of(name).map_or_else(String::new, |error| format!(": {error}"));
-        Some((Reason::ReplicaDown, format!("{name} is unreachable{since}{error}")))
+        Some((Reason::ReplicaDown, view.silence_in_words(&[name], view.error_of(name).as_deref())))
     } else if !view.is_following(name) {
         Some((Reason::Rejoining, not_following(view, name)))
     } else if let Some(upgrade) = view.lent_to(name) {
@@ -71,20 +73,13 @@ fn recovering_copy<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a Databa
     own.map(|(database, _)| database).or_else(|| databases::recovering(view).next())
 }
 
-/// Explains why a member answers but does not follow the primary. If a forced failover left it
-/// behind and it has a higher sequence number than the primary, no recovery step brings it back,
-/// unless the step may discard its data.
+/// Explains why a member answers but does not follow the primary.
 fn not_following(view: &View<'_>, name: &ReplicaName) -> String {
-    let record = view.record;
-    let primary = record.primary();
-    let knows_more =
-        view.member(name).zip(view.primary()).is_some_and(|(it, own)| it.number > own.number);
-    if record.left_behind.contains_key(name) && knows_more && !record.may_discard() {
+    let primary = view.record.primary();
+    if view.cannot_rejoin(name) {
         return format!(
             "{name} cannot rejoin: it missed the forced failover to {primary} and has a higher \
-             sequence number. To fix: save its data (snapshot the volume), then run DROP \
-             AVAILABILITY GROUP [{}] and DROP DATABASE there to reseed it",
-            view.observation.group.name
+             sequence number"
         );
     }
     format!("{name} has not joined {primary} yet")

@@ -248,7 +248,9 @@ impl RehearsalRun<'_> {
             ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
                 self.wait(format!("the script pod is not running: {why}. To fix: correct that"))
             }
-            ScriptJobState::Failed(words) => self.fail(words),
+            ScriptJobState::Failed(words) => {
+                self.fail(&script::with_lost_user(view, self.facts, words))
+            }
             ScriptJobState::Complete { words, seconds } => {
                 let script = seconds.saturating_mul(1_000).saturating_add(JOB_OVERHEAD_MS);
                 let Some(log_after) = self.log_bytes() else {

@@ -187,7 +187,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         (_, ScriptJobState::Unknown(why)) => {
             view.unreachable(format!("cannot read the script Job: {why}"))
         }
-        (_, ScriptJobState::Failed(words)) => failed(view, words),
+        (_, ScriptJobState::Failed(words)) => failed(view, &with_lost_user(view, its, words)),
         (_, ScriptJobState::Absent) => view
             .wait(Reason::RunningScript, "starting the script")
             .waves(starts(view, primary, order)),
@@ -233,6 +233,20 @@ pub fn starts(
     order: ScriptOrder,
 ) -> Vec<Vec<Action>> {
     vec![vec![admit(view, replica, &order)], vec![Action::RunScript(order)]]
+}
+
+/// The error of a script, after its likely cause if its user is gone from a database.
+pub fn with_lost_user(view: &UpgradeView<'_>, facts: &LinkProbe, words: &str) -> String {
+    let user = distributed::runner(&view.attempt()).to_string();
+    let is_gone = |name: &&DatabaseName| {
+        let users = facts.marks(name).and_then(|marks| marks.script_users.as_ref());
+        users.is_some_and(|users| users.split(' ').all(|other| other != user))
+    };
+    let Some(database) = view.databases().iter().find(is_gone) else { return words.into() };
+    format!(
+        "the script's own user {user} is gone from {database}, so the script must not drop users \
+         (for sqlpackage, see docs/guides/scripts.md); {words}"
+    )
 }
 
 /// Goes back, or waits for an administrator to decide. A `Script` approval from before the failure

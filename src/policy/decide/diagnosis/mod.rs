@@ -1,0 +1,150 @@
+//! The one place that says what clients get, why, and what to do (docs/design/product.md, "The
+//! diagnosis").
+//!
+//! Rules name causes. The remedies for faults of replicas are chosen here, because which one helps
+//! depends on all faults together. Other rules end their message with their own advice.
+
+mod commands;
+mod group;
+mod replica;
+
+use super::{Reason, condition::Condition, diagnose::View, pages, reason::Severity, role};
+use crate::model::{
+    GroupRole, Role,
+    diagnosis::{ALSO, Diagnosis, Remedy, TO_FIX},
+    stage_fence::StageState,
+};
+
+/// `reason` and `message` say why the group is not ready, as the rules have found it.
+pub fn of(view: &View<'_>, reason: Reason, message: &str, available: &Condition) -> Diagnosis {
+    let can_write = can_write(view, available);
+    let outage = is_outage(view, available);
+    let mut diagnosis = Diagnosis {
+        can_write,
+        can_read: can_read(view, available, can_write),
+        outage,
+        ..Diagnosis::of_message(message)
+    };
+    let first = message.split(ALSO).next().unwrap_or_default();
+    let mut has_advice = first.contains(TO_FIX);
+    if outage {
+        // What stops the clients comes before what else keeps the group from being ready.
+        let of_clients = Diagnosis::of_message(&available.message);
+        of_clients.causes.iter().for_each(|cause| diagnosis.add_cause(cause));
+        if available.reason != Reason::NoPrimary && available.reason != reason {
+            has_advice = of_clients.remedy.is_some();
+            diagnosis.remedy = of_clients.remedy.or(diagnosis.remedy);
+        }
+        for (names, trouble) in view.silent_by_cause() {
+            if !names.iter().all(|name| diagnosis.names(name.as_str())) {
+                diagnosis.add_cause(&view.silence_in_words(&names, trouble.as_deref()));
+            }
+        }
+    }
+    let stops_everything = reason == Reason::Paused;
+    if (!has_advice || stops_everything)
+        && let Some(remedies) = group::remedies(view, reason, available.reason)
+    {
+        prescribe(&mut diagnosis, remedies);
+    }
+    if reason.severity() == Severity::Blocked && diagnosis.remedy.is_none() {
+        diagnosis.remedy = reason.remedy().map(general);
+    }
+    diagnosis
+}
+
+/// Adds what the conditions `Ready` and `Available` do not speak of.
+pub fn complete(view: &View<'_>, mut diagnosis: Diagnosis, reason: Reason) -> Diagnosis {
+    let observation = view.observation;
+    if let Some(error) = &observation.spec_error {
+        diagnosis.add_cause(error);
+        if !diagnosis.outage && diagnosis.remedy.is_none() {
+            diagnosis.remedy = Some(Remedy::by_hand("correct that field of the spec"));
+        }
+    }
+    let is_well = matches!(reason, Reason::Healthy | Reason::Following);
+    let is_primary_damaged = pages::is_damaged(observation, view.record.primary());
+    if let Some((_, cause)) = pages::problem(observation).filter(|_| is_well || is_primary_damaged)
+    {
+        diagnosis.add_cause(&cause);
+        if is_well && diagnosis.remedy.is_none() {
+            prescribe(&mut diagnosis, group::for_pages(view));
+        }
+    }
+    // A message that says how to continue, or names a command, needs no general advice.
+    let is_advised = diagnosis.remedy.is_some()
+        || group::is_about_replicas(reason)
+        || diagnosis.names("To continue")
+        || diagnosis.names("kubectl ");
+    if !is_advised {
+        diagnosis.remedy = reason.remedy().map(general);
+    }
+    diagnosis
+}
+
+fn general(advice: &str) -> Remedy {
+    let mut action = advice.trim_end_matches('.').replace('`', "");
+    action.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+    Remedy::by_hand(action)
+}
+
+/// Those with a condition become the alternatives.
+fn prescribe(diagnosis: &mut Diagnosis, remedies: Vec<Remedy>) {
+    let (alternatives, others): (Vec<_>, Vec<_>) =
+        remedies.into_iter().partition(|it| it.condition.is_some());
+    diagnosis.remedy = others.into_iter().next().or(diagnosis.remedy.take());
+    diagnosis.alternatives = alternatives;
+}
+
+fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
+    available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed_stage(view))
+}
+
+/// A stage has a primary, but admits clients only once its upgrade has opened it.
+fn is_closed_stage(view: &View<'_>) -> bool {
+    let upgrade = view.observation.upgrade.as_ref();
+    let fence = upgrade.and_then(|upgrade| upgrade.stage_fence.as_ref());
+    role::of(view.observation) == GroupRole::Stage
+        && !fence.is_some_and(|fence| fence.state == StageState::Open)
+}
+
+fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> Option<bool> {
+    if is_closed_stage(view) {
+        let fence = view.observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
+        if !fence.is_some_and(|fence| fence.state == StageState::ReadOnly) {
+            return Some(false);
+        }
+    }
+    let has_reader =
+        view.observation.routed.readable.iter().any(|name| {
+            view.member(name).is_some_and(|it| it.role == Role::Secondary && it.connected)
+        });
+    if has_reader || available.status == Some(true) {
+        return Some(true);
+    }
+    // The primary answers, and may still serve some databases, or all of them to readers.
+    let is_partial = [Reason::ConfigurationQuorumLost, Reason::PrimaryUnhealthy, Reason::LogFull];
+    let has_open_database = available.reason == Reason::NotOnline
+        && view.primary_facts().is_some_and(|facts| {
+            facts.databases.values().any(|it| it.in_group && it.state == "ONLINE")
+        });
+    let is_partial = is_partial.contains(&available.reason) && view.primary_serves();
+    can_write.filter(|_| !is_partial && !has_open_database)
+}
+
+fn is_outage(view: &View<'_>, available: &Condition) -> bool {
+    let is_failure = [
+        Reason::NoPrimary,
+        Reason::NotRouted,
+        Reason::NotOnline,
+        Reason::LogFull,
+        Reason::CannotConnect,
+        Reason::CommitQuorumLost,
+        Reason::ConfigurationQuorumLost,
+        Reason::PrimaryUnhealthy,
+        Reason::PrimaryUnreachable,
+    ];
+    available.status != Some(true)
+        && is_failure.contains(&available.reason)
+        && view.observation.has_served()
+}
