@@ -65,3 +65,5 @@ monitoring:
   enabled: false
   # Labels by which Prometheus selects the monitoring objects. For kube-prometheus-stack: {release: NAME OF ITS RELEASE}.
   labels: {}
+  # Address under which Quorate's source can be read, such as https://git.example.com/quorate/blob/main. It makes each alert's runbook_url a link.
+  sourceUrl: ""

@@ -297,3 +297,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, upgrade: shop-v2, approval: Start}
             exp_annotations: {summary: "Upgrade shop/shop-v2 has awaited approval Start for a day."}
+
+  # The pages of one group cannot be read, and another group gets a repaired one.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_group_condition{namespace="shop", group="stock", type="PagesIntact", reason="ReadFails"}', values: '0x9'}
+      - {series: 'quorate_group_condition{namespace="shop", group="orders", type="PagesIntact", reason="PagesRepaired"}', values: '_x4 0x5'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateDamagedPages}
+      - eval_time: 6m
+        alertname: QuorateDamagedPages
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, group: orders}
+            exp_annotations: {summary: A replica of group shop/orders has damaged pages.}

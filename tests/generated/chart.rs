@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, env, fs, path::Path, process::Command};
 
 /// Every value of the chart, another one than its default, and a text that either the default or
 /// the other one causes.
-const VALUES: [(&str, &str, &str); 17] = [
+const VALUES: [(&str, &str, &str); 18] = [
     ("affinity", r#"{"nodeAffinity": {}}"#, r#""nodeAffinity":{}"#),
     ("crds.install", "false", "kind: CustomResourceDefinition"),
     ("image.repository", r#""registry.local/quorate""#, "image: registry.local/quorate:dev"),
@@ -15,6 +15,11 @@ const VALUES: [(&str, &str, &str); 17] = [
     ("log.format", r#""text""#, "{name: QUORATE_LOG_FORMAT, value: text}"),
     ("monitoring.enabled", "true", "kind: PrometheusRule"),
     ("monitoring.labels", r#"{"release": "metrics"},monitoring.enabled=true"#, "release: metrics"),
+    (
+        "monitoring.sourceUrl",
+        r#""https://git.example.com/quorate/",monitoring.enabled=true"#,
+        "runbook_url: https://git.example.com/quorate/docs/",
+    ),
     ("nodeSelector", r#"{"disk": "fast"}"#, r#""disk":"fast""#),
     ("policies.enabled", "false", "kind: ValidatingAdmissionPolicy"),
     ("policies.images", r#"["mirror.example/"]"#, r#"["mirror.example/"]"#),

@@ -35,16 +35,36 @@ fn promtool(arguments: &[&str], files: &[(&str, &str)]) {
 }
 
 #[test]
-fn each_alert_fires_in_time_and_only_for_its_cause() {
+fn each_alert_has_a_description_and_a_runbook_that_begin_with_one_command() {
     let rules = &super::deploy::read("deploy/monitoring/alerts.yaml")[0]["spec"];
+    let runbooks = include_str!("../../docs/guides/alerts.md");
     for rule in rules["groups"][0]["rules"].as_array().unwrap() {
+        let name = rule["alert"].as_str().unwrap();
+        let annotation = |key: &str| rule["annotations"][key].as_str().unwrap_or_default();
+        let url = format!("docs/guides/alerts.md#{}", name.to_lowercase());
+        assert_eq!(annotation("runbook_url"), url);
+        let (_, command) = annotation("description").split_once(". Start with: ").expect(name);
+        assert!(command.starts_with("kubectl quorate "), "{name}");
+        let mut command = command.to_string();
+        for label in ["group", "namespace"] {
+            let value = format!("{{{{ $labels.{label} }}}}");
+            let kept = rule["expr"].as_str().unwrap().split(')').next().unwrap();
+            assert!(!command.contains(&value) || kept.contains(label), "{name} has no {label}");
+            command = command.replace(&value, &label.to_uppercase());
+        }
+        assert!(runbooks.contains(&format!("\n## {name}\n\nRun `{command}`")), "{name}: {command}");
+    }
+}
+
+#[test]
+fn each_alert_fires_in_time_and_only_for_its_cause() {
+    let mut rules = super::deploy::read("deploy/monitoring/alerts.yaml")[0]["spec"].take();
+    promtool(&["check", "rules", "alerts.yaml"], &[("alerts.yaml", &rules.to_string())]);
+    for rule in rules["groups"][0]["rules"].as_array_mut().unwrap() {
         let name = format!("alertname: {}\n", rule["alert"].as_str().unwrap());
-        let runbook = include_str!("../../docs/guides/monitoring.md");
-        assert!(
-            runbook.contains(&format!("`{}`", rule["alert"].as_str().unwrap())),
-            "nobody is told what to do: {name}"
-        );
         assert!(TESTS.contains(&name), "no test for {name}");
+        // The tool compares all annotations, and the test above has checked the others.
+        rule["annotations"] = json!({ "summary": rule["annotations"]["summary"] });
     }
     let rules = rules.to_string();
     promtool(

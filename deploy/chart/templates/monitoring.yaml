@@ -1,6 +1,10 @@
 {{- if .Values.monitoring.enabled }}
 {{- range .Files.Glob "files/monitoring/*.yaml" }}
-{{- $object := toString . | fromYaml }}
+{{- $text := toString . }}
+{{- with $.Values.monitoring.sourceUrl }}
+{{- $text = replace "runbook_url: " (printf "runbook_url: %s/" (trimSuffix "/" .)) $text }}
+{{- end }}
+{{- $object := fromYaml $text }}
 {{- $_ := set $object.metadata "namespace" $.Release.Namespace }}
 {{- $_ := set $object.metadata "labels" (merge $object.metadata.labels $.Values.monitoring.labels) }}
 ---
