@@ -286,6 +286,9 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
     if let Some(seconds) = number(&variable, "STANDIN_SHUTDOWN_TAKES", "seconds")? {
         switches.shutdown_takes = Duration::from_secs(seconds);
     }
+    if let Some(seconds) = number(&variable, "STANDIN_CONVERSION_TAKES", "seconds")? {
+        switches.conversion_takes = Duration::from_secs(seconds);
+    }
     if let Some(seconds) = number(&variable, "STANDIN_AGENT_OBEYS_AFTER", "seconds")? {
         switches.agent_obeys_after = Duration::from_secs(seconds);
     }

@@ -213,6 +213,9 @@ pub struct Switches {
     /// Time for which the process stays after SIGTERM, for the checkpoint of each database (SQL
     /// Server docs, "SHUTDOWN").
     pub shutdown_takes: Duration,
+    /// Time that recovery takes to convert a restored database of an older major version (SQL
+    /// Server docs, "Upgrading log shipping to SQL Server 2016"). The default is a guess.
+    pub conversion_takes: Duration,
     /// Time that each query of a dynamic management view adds to the compilation of its batch,
     /// before which no statement runs (SQL Server docs, "SQL Server utilities statements - GO").
     pub view_compilation_takes: Duration,
@@ -532,6 +535,7 @@ const DEFAULTS: Switches = Switches {
     undo_rate: None,
     backup_percent_covers_log: false,
     shutdown_takes: Duration::ZERO,
+    conversion_takes: Duration::from_secs(2),
     view_compilation_takes: Duration::ZERO,
     recovery_shows_on_secondaries: true,
     clock_ahead: 0,

@@ -139,6 +139,10 @@ pub struct Settings {
     /// sent.
     pub is_cdc_enabled: bool,
     pub is_broker_disabled: bool,
+    /// It is only shown. A restore turns it off (SQL Server docs, "TRUSTWORTHY database property").
+    pub is_trustworthy: bool,
+    /// A restore keeps it (SQL Server docs, "RESTORE statements"). `None`: that of the instance.
+    pub compatibility_level: Option<u32>,
     pub is_bulk_logged: bool,
     /// It was in BULK_LOGGED recovery since its last log backup, so it cannot be added to a group
     /// (the text of 1475).

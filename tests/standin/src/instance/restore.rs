@@ -16,6 +16,7 @@ use crate::{
     clock::SECOND,
     errors::{Message, SqlResult},
     store::{database::Database, log::Record, whole::FIRST_SIZE},
+    version,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -33,6 +34,8 @@ pub struct Redo {
     pub has_log: bool,
     /// The backup set whose restore has begun and not ended.
     pub unfinished: Option<Uuid>,
+    /// The backups are of an older major version, so recovery converts the database.
+    pub is_of_older_version: bool,
 }
 
 /// A RESTORE statement that has a database, or its name, to itself.
@@ -277,7 +280,11 @@ impl Restore {
     pub fn apply(&self, header: &Header, content: Vec<u8>, stop: Option<i64>) -> SqlResult<bool> {
         let (database, entry) = self.existing()?;
         let has_log = header.order.kind == Kind::Log;
-        let mut redo = Redo { lsn: header.last, at: end_of(header), has_log, unfinished: None };
+        let is_of_older_version =
+            version::of_files(&header.version) < version::of_files(&self.shared.config.version);
+        let at = end_of(header);
+        let mut redo =
+            Redo { lsn: header.last, at, has_log, unfinished: None, is_of_older_version };
         let mut stopped = false;
         if header.image {
             database.seed(header.from.0, header.from.1, content, &[]).map_err(disk_error)?;
@@ -302,10 +309,22 @@ impl Restore {
         let mut chain =
             Chain { guid: entry.chain.guid, base, backed_up, kept, ..header.chain.clone() };
         chain.is_just_restored = true;
+        if is_of_older_version {
+            chain.settings.compatibility_level.get_or_insert(version::major(&header.version) * 10);
+        }
         chain.cut(redo.lsn);
         self.shared
             .change_entry(&self.name, |entry| (entry.chain, entry.redo) = (chain, Some(redo)))?;
         Ok(stopped)
+    }
+
+    /// Takes the time in which recovery converts a database of an older version.
+    pub async fn convert(&self) -> SqlResult<()> {
+        let (_, entry) = self.existing()?;
+        if entry.redo.is_some_and(|redo| redo.is_of_older_version) {
+            tokio::time::sleep(self.shared.faults.get().conversion_takes).await;
+        }
+        Ok(())
     }
 
     /// Brings the database online with everything in its log, on a new recovery fork. If it has

@@ -351,6 +351,8 @@ pub enum DatabaseStatement {
     Containment(String, bool),
     /// ALTER DATABASE SET DELAYED_DURABILITY
     DelayedDurability(String, u8),
+    /// ALTER DATABASE SET TRUSTWORTHY
+    Trustworthy(String, bool),
 }
 
 #[derive(Clone, Debug)]

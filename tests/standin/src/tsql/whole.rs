@@ -91,6 +91,10 @@ impl Session {
                 self.alters(name)?;
                 self.change_settings(name, |settings| settings.delayed_durability = *level)
             }
+            DatabaseStatement::Trustworthy(name, is_on) => {
+                self.alters(name)?;
+                self.change_settings(name, |settings| settings.is_trustworthy = *is_on)
+            }
             DatabaseStatement::Checkpoint => {
                 let database = self.database.clone();
                 self.owns(&database)?;

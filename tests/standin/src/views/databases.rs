@@ -156,7 +156,7 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
             Value::Binary(owner.cloned().unwrap_or_else(|| vec![1]))
         }
         "create_date" => Value::DateTime(state.data.created),
-        "compatibility_level" => int(major * 10),
+        "compatibility_level" => settings.compatibility_level.map_or(int(major * 10), int),
         "collation_name" => text(&state.server.instance.config().collation),
         "user_access" => int(settings.user_access),
         "user_access_desc" => text(*USER_ACCESS.get(usize::from(settings.user_access))?),
@@ -184,6 +184,7 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
         "is_encrypted" => Value::Bit(database.entry.chain.key.as_ref().is_some_and(|key| key.used)),
         "is_cdc_enabled" => Value::Bit(settings.is_cdc_enabled),
         "is_broker_enabled" => Value::Bit(database.entry.id > 4 && !settings.is_broker_disabled),
+        "is_trustworthy_on" => Value::Bit(settings.is_trustworthy),
         "containment" => int(settings.is_contained),
         "containment_desc" => text(if settings.is_contained { "PARTIAL" } else { "NONE" }),
         "target_recovery_time_in_seconds" => int(60),

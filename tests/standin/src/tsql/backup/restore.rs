@@ -257,10 +257,12 @@ impl Job<'_> {
                         more roll forward can be performed.";
             self.progress.say(Message::new(4322, 10, text));
         } else if !self.has("NORECOVERY") {
+            restore.convert().await?;
             restore.recover()?;
             // SQL Server docs, "RESTORE arguments". Seen in a statement that only recovers:
             // dbatools pull request 10695.
             self.session.change_settings(name, |settings| {
+                settings.is_trustworthy = false;
                 settings.is_cdc_enabled &= self.has("KEEP_CDC");
                 settings.is_broker_disabled = !self.has("ENABLE_BROKER");
             })?;

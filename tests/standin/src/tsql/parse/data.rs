@@ -113,6 +113,9 @@ fn set(c: &mut Cursor, name: String) -> SqlResult<DatabaseStatement> {
         let is_on = c.keyword()? == "ON";
         return termination(c).map(|()| DatabaseStatement::AutoClose(name, is_on));
     }
+    if option == "TRUSTWORTHY" {
+        return Ok(DatabaseStatement::Trustworthy(name, c.keyword()? == "ON"));
+    }
     if option == "CONTAINMENT" {
         return Ok(DatabaseStatement::Containment(name, choice(c, &["NONE", "PARTIAL"])? == 1));
     }
