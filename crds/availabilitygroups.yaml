@@ -4018,7 +4018,7 @@ spec:
               synchronous:
                 description: |-
                   Synchronous-commit replicas, which vote and may become primary: 1 to 5, or up to 3 with SQL
-                  Server 2017. Use 3 for automatic failover without data loss.
+                  Server 2017. Use 3 for automatic failover without data loss, and 1 for development.
                 properties:
                   pod:
                     description: "Pod fields of these replicas. Default: `spec.pod`."
@@ -5008,9 +5008,14 @@ spec:
             - fieldPath: .synchronous.replicas
               message: "spec.synchronous.replicas must be at least 1: only a synchronous replica can be primary; set it to 3 for automatic failover without loss, or set spec.hibernate to stop all pods"
               rule: self.synchronous.replicas >= 1
+            - fieldPath: .configurationOnly.replicas
+              message: "spec.configurationOnly.replicas must be 0 in a group with one data replica: SQL Server needs two beside it; remove it, or add a synchronous replica"
+              rule: "self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) != 1 || !has(self.configurationOnly) || self.configurationOnly.replicas == 0"
             - fieldPath: .synchronous.replicas
-              message: "spec.synchronous.replicas and spec.asynchronous.replicas together must be at least 2: a primary needs a secondary that holds data, and a configuration-only replica holds none; add a synchronous replica"
-              rule: "self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) >= 2"
+              message: >-
+                spec.synchronous.replicas must be 2 with edition Standard, whose groups cannot
+                get a replica later; add a replica, or set spec.edition to Developer
+              rule: "!has(self.edition) || !self.edition.matches('(?i)standard') || self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) != 1"
             - fieldPath: .synchronous.replicas
               message: "spec.synchronous.replicas and spec.asynchronous.replicas together must be at most 9: SQL Server allows no more; remove replicas"
               rule: "self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas : 0) <= 9"
@@ -6435,6 +6440,11 @@ spec:
                   namespace:
                     description: Namespace of the `RollingUpgrade`.
                     type: string
+                  restores:
+                    description: |-
+                      Whether the stage's copies are restored from production's backups. Nothing is seeded until
+                      the switch.
+                    type: boolean
                   slot:
                     description: Role of the group in the upgrade.
                     enum:

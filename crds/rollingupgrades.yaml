@@ -254,7 +254,8 @@ spec:
                 description: |-
                   Runs the script and the `verify` queries on a copy first, and predicts production's
                   read-only time. The upgrade does not start if that exceeds `readOnly.maximumSeconds`. First:
-                  continue after the rehearsal. Only: wait until you remove this field. Default: no rehearsal.
+                  continue after the rehearsal. Only: wait until you remove this field. Default: First for a
+                  stage on a newer major version, otherwise no rehearsal.
                 enum:
                 - Only
                 - First
@@ -266,7 +267,9 @@ spec:
                 maxLength: 40
                 x-kubernetes-preserve-unknown-fields: true
               script:
-                description: The migration script, which runs on the stage's databases.
+                description: |-
+                  The migration script, which runs on the stage's databases. Default: none, as for a new
+                  version of SQL Server alone.
                 properties:
                   configMap:
                     description: >-
@@ -397,6 +400,15 @@ spec:
                     pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                     type: string
                 type: object
+              transport:
+                description: |-
+                  How the databases get to the stage: DistributedGroup, or LogBackups, which needs
+                  production's `spec.backup` and works in one region. Default: DistributedGroup if it can work.
+                  It cannot on Standard, without readable secondaries, or onto a newer major version.
+                enum:
+                - DistributedGroup
+                - LogBackups
+                type: string
               verify:
                 description: >-
                   Queries that run on the stage after the script. Each must return the expected
@@ -429,7 +441,6 @@ spec:
                 type: array
             required:
             - production
-            - script
             - stage
             - traffic
             type: object
@@ -458,7 +469,7 @@ spec:
                 !has(self.production.endpoint) && !has(self.stage.endpoint) && !has(self.traffic.service)
             - fieldPath: .script
               message: "spec.script must have exactly one of configMap and job: files that Quorate runs, or a Job of your own"
-              rule: has(self.script.configMap) != has(self.script.job)
+              rule: "!has(self.script) || has(self.script.configMap) != has(self.script.job)"
             - message: >-
                 spec.production, spec.stage, the names in spec.traffic and the copies in
                 spec.geo cannot be changed; create a new RollingUpgrade
@@ -571,7 +582,7 @@ spec:
                       format: int64
                       type: integer
                     seeded:
-                      description: "During seeding: amount sent and total size."
+                      description: "During seeding: amount sent and total size, or the progress of the restore."
                       type: string
                     sendQueue:
                       description: KiB of log that the stage has not received yet.
@@ -591,6 +602,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              downtime:
+                description: |-
+                  Whether clients of `-rw` cannot read either while production is fenced, because it has no
+                  secondary that admits them.
+                type: boolean
               endpoints:
                 description: Endpoints by name.
                 items:
@@ -785,6 +801,12 @@ spec:
                   - name
                   type: object
                 type: array
+              transport:
+                description: How this attempt gets the databases to the stage.
+                enum:
+                - DistributedGroup
+                - LogBackups
+                type: string
               withoutBackup:
                 description: "After the switch: the time in which new writes are in no backup. Only with `spec.backup`."
                 properties:

@@ -88,7 +88,7 @@ spec:
             runbook_url: docs/guides/alerts.md#quoratenotready
         - alert: QuorateFailoverNotReady
           expr: |
-            max by (namespace, group) (quorate_group_condition{type="FailoverReady", reason!~"ManualFailoverOnly|Paused|Hibernating|Hibernated|Waking"} == 0)
+            max by (namespace, group) (quorate_group_condition{type="FailoverReady", reason!~"SingleReplica|ManualFailoverOnly|Paused|Hibernating|Hibernated|Waking"} == 0)
               unless on (namespace, group) quorate_group_warning{reason="TwoSynchronousReplicas"}
               unless on (namespace, group) quorate_group_condition{type="Imported", reason=~"Restoring|Following"}
           for: 10m

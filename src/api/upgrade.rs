@@ -26,6 +26,7 @@ pub fn upgrade_to_merge(upgrade: Option<&ActiveUpgrade>) -> Value {
         "stageFence": stage_fence,
         "name": upgrade.name, "namespace": upgrade.namespace, "uid": upgrade.uid, "slot": upgrade.slot, "fence": fence,
         "switched": upgrade.switched.then_some(true), "lent": upgrade.lent, "emptying": upgrade.emptying.then_some(true),
+        "restores": upgrade.restores.then_some(true),
     })
 }
 
@@ -38,6 +39,7 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
         slot: upgrade.slot,
         switched: upgrade.switched,
         emptying: upgrade.emptying,
+        restores: upgrade.restores,
         lent: upgrade.lent.as_ref().and_then(|name| ReplicaName::new(name).ok()),
         stage_fence: upgrade.stage_fence.as_ref().map(|fence| StageFence {
             state: fence.state,
@@ -117,6 +119,7 @@ mod tests {
                 let upgrade = ActiveUpgrade {
                     switched: true,
                     emptying: true,
+                    restores: true,
                     lent: ReplicaName::new("orders-v2-2").ok(),
                     name: "shop-v2".into(),
                     namespace: "shop".into(),

@@ -29,6 +29,8 @@ pub(super) struct Destination<'a> {
     pub at: &'a SqlAddress,
     pub site: &'a Site,
     pub stem: String,
+    /// The session. Restores in different ones can run at the same time.
+    pub lane: &'a str,
     /// Called with the restore's progress in percent.
     pub progress: &'a (dyn Fn(f64) + Sync),
 }
@@ -44,7 +46,7 @@ impl RestoreSession for Destination<'_> {
         &self,
         backup: &mut RestoreStatement<'_>,
     ) -> Result<Vec<DatabaseFile>, BackupError> {
-        let target = self.pod.target(self.at, "restore")?;
+        let target = self.pod.target(self.at, self.lane)?;
         loop {
             match self.pod.send(&target, &backup.files(), HEADER_READ_TIMEOUT).await {
                 Err(error) if !backup.large_blocks && error.is(NOT_ALIGNED) => {
@@ -67,7 +69,7 @@ impl RestoreSession for Destination<'_> {
             .pod
             .execute_long(
                 self.at,
-                "restore",
+                self.lane,
                 &backup.apply(files),
                 RESTORE_STALL_TIMEOUT,
                 self.progress,

@@ -1,4 +1,4 @@
-//! The code of the backup pod, and of the Jobs that back up, restore and import. This code talks to
+//! The code of the backup pod, and of the Jobs that back up, restore, import and fill a stage. This code talks to
 //! SQL Server and the object store, but not to Kubernetes. See `docs/design/backup.md`.
 //!
 //! A *backup line* is one group's backup history in the store. A *manifest* (`Receipt`) is the JSON
@@ -28,6 +28,7 @@ mod replay;
 mod restore;
 mod stream;
 mod switch;
+mod transfer;
 
 pub use metrics::BackupMetrics;
 pub use pod::World;
@@ -52,6 +53,7 @@ pub async fn run(order: PodOrder, world: World) -> JobOutcome {
         PodTask::Import(order) => {
             (Box::pin(import::run(&pod, order)).await, BackupFault::RestoreFailed)
         }
+        PodTask::Transfer(order) => return Box::pin(transfer::run(&pod, order)).await,
         PodTask::Drill { databases, verify } => {
             (Box::pin(drill::run(&pod, databases, verify)).await, BackupFault::RestoreFailed)
         }

@@ -144,6 +144,7 @@ impl<'a> Replay<'a> {
             moment: *self.moment.lock(),
             line: self.line(),
             import: None,
+            transfer: None,
         };
         reports::write(&self.name, &report)
     }
@@ -214,7 +215,7 @@ impl<'a> Replay<'a> {
         // The file names include the point in time, so that they do not collide with the files of
         // an earlier restore whose database was renamed since.
         let stem = format!("{}-{}", plain(&self.name), self.plan.moment.as_second());
-        Destination { pod: self.pod, at, site, stem, progress: &drop }
+        Destination { pod: self.pod, at, site, stem, lane: "restore", progress: &drop }
     }
 
     /// The lowest major version of SQL Server that can restore these backups, and the thumbprints

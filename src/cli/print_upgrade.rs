@@ -41,6 +41,9 @@ pub struct UpgradeArguments {
     /// Number of the new version; defaults to the next one, as in orders-v2 for orders
     #[arg(long, value_name = "NUMBER")]
     pub to: Option<u32>,
+    /// SQL Server image of the new version. Without the options for migrations, there is no script
+    #[arg(long, value_name = "IMAGE")]
+    pub image: Option<String>,
     /// ConfigMap with the migration files; defaults to the upgrade's name with -sql
     #[arg(long, value_name = "NAME")]
     pub script: Option<String>,
@@ -108,6 +111,9 @@ pub async fn print_upgrade(
         &next(&wanted.group),
         stage_spec(&production, database.clone(), &next)?,
     );
+    if let Some(image) = &wanted.image {
+        stage.spec.image = image.trim().into();
+    }
     let mut own_secrets = Vec::new();
     // A Secret that moves with the users would lead the old application to the new schema.
     if wanted.old_endpoint.is_some() && !name_moves {
@@ -126,6 +132,12 @@ pub async fn print_upgrade(
         api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
     let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
     let (first_database, remark) = script_database(&production, versioned(&wanted.group).0);
+    let has_script = wanted.image.is_none()
+        || wanted.script.is_some()
+        || wanted.migrations.is_some()
+        || !wanted.file.is_empty()
+        || !wanted.variable.is_empty();
+    let remark = remark.filter(|_| has_script);
     let files_to_run = json!({
         "name": script, "database": first_database, "files": wanted.file, "variables": variables,
     });
@@ -136,8 +148,8 @@ pub async fn print_upgrade(
             "service": wanted.service, "database": database,
             "oldPods": wanted.old_endpoint.as_ref().map(|_| "Restart"),
         },
-        "script": { "configMap": files_to_run },
-        "rehearsal": (group.replicas.values().filter(|mode| mode.holds_data()).count() > 1).then_some("First"),
+        "script": has_script.then(|| json!({ "configMap": files_to_run })),
+        "rehearsal": "First",
         "approvals": { "start": "Manual" },
     });
     let spec = serde_json::from_value(spec).map_err(|error| error.to_string())?;
@@ -151,8 +163,10 @@ pub async fn print_upgrade(
     ];
     notes.push(match &files {
         Some((_, order)) => format!("The migrations run in this order: {}.", order.join(", ")),
-        None => format!("Put the migration files into ConfigMap {script}."),
+        None if has_script => format!("Put the migration files into ConfigMap {script}."),
+        None => "There is no script. Compatibility levels stay as they are.".into(),
     });
+    notes.extend(about_transport(&production, &group, wanted.image.is_some()));
     notes.extend(remark.clone());
     if let Some(old) = wanted.old_endpoint.as_ref().filter(|_| database.is_some()) {
         notes.push(format!(
@@ -300,6 +314,26 @@ fn cost(group: &Group) -> String {
         disk / GIB,
         group.replicas.len()
     )
+}
+
+/// What follows if no distributed availability group can connect the two groups.
+fn about_transport(production: &AvailabilityGroup, stage: &Group, has_image: bool) -> Vec<String> {
+    let old = production.name_any();
+    let is_down = !stage.secondary_connections.serve_any_client(stage.data_replicas());
+    let mut notes = Vec::new();
+    if is_down {
+        notes.push(format!(
+            "The switch is downtime: {old} has no secondary that admits every client, so reads stop, too."
+        ));
+    }
+    let subject = if is_down { "This upgrade" } else { "A new major version" };
+    if (is_down || has_image) && production.spec.backup.is_none() {
+        notes.push(format!("{subject} needs log backups. First set spec.backup of {old}."));
+    }
+    if (is_down || has_image) && production.spec.twin.is_some() {
+        notes.push(format!("{subject} works in one region only. First remove spec.twin of {old}."));
+    }
+    notes
 }
 
 /// What the manifests cannot say.

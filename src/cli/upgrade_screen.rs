@@ -57,15 +57,17 @@ pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
         line("Done", &done);
     }
     line("Now", &format!("{step}: {}", message(upgrade)));
+    let rehearses =
+        spec.rehearsal.is_some() || record(upgrade).is_some_and(|it| it.inputs.converts);
     let is_ahead = |later: &&UpgradeStep| {
         (step < **later && **later < UpgradeStep::Retiring)
-            && (**later != UpgradeStep::Rehearsing || spec.rehearsal.is_some())
+            && (**later != UpgradeStep::Rehearsing || rehearses)
     };
     if let Some(ahead) = list(UpgradeStep::VARIANTS.iter().filter(is_ahead)) {
         line("Next", &ahead);
     }
     if let Some(time) = read_only_time(upgrade, now) {
-        line("Read-only", &time);
+        line(if status.downtime { "Downtime" } else { "Read-only" }, &time);
     }
     match your_turn(upgrade) {
         Some(what) => line("Your turn", &what),
@@ -103,7 +105,8 @@ fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
     }
     let lasting = now.duration_since(window.since.as_ref()?.0).as_secs().max(0);
     Some(format!(
-        "USERS CANNOT WRITE, for {lasting} s now; {} s are left until it rolls back",
+        "USERS CANNOT {}, for {lasting} s now; {} s are left until it rolls back",
+        if status.downtime { "READ OR WRITE" } else { "WRITE" },
         (allowed - lasting).max(0)
     ))
 }

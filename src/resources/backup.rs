@@ -56,12 +56,12 @@ pub fn passwords(group: &Group, random: [[u8; 24]; 2]) -> Value {
     )
 }
 
-fn access_name(group: &Group) -> String {
+pub(super) fn access_name(group: &Group) -> String {
     format!("{}-backup-access", group.name)
 }
 
 /// The Secret with the authorities of the servers' certificates, and the administrator's password
-/// on each replica. Only a restore gets those passwords.
+/// on each replica. Only Jobs that restore get those passwords.
 pub fn access(group: &Group, authorities: &str, admin: impl Fn(&ReplicaName) -> String) -> Value {
     let mut data: BTreeMap<_, _> =
         with_data(group).map(|name| (name.as_str(), admin(name))).collect();
@@ -69,7 +69,7 @@ pub fn access(group: &Group, authorities: &str, admin: impl Fn(&ReplicaName) -> 
     with(object(group, "v1", "Secret", &access_name(group), true), "stringData", json!(data))
 }
 
-fn with_data(group: &Group) -> impl Iterator<Item = &ReplicaName> {
+pub(super) fn with_data(group: &Group) -> impl Iterator<Item = &ReplicaName> {
     group.replicas.iter().filter(|(_, mode)| mode.holds_data()).map(|(name, _)| name)
 }
 
@@ -117,13 +117,8 @@ pub fn unwanted_job(group: &Group, kind: JobKind) -> Value {
 
 /// A Job that is tried once. The operator deletes it when its outcome is in a status.
 pub fn job(group: &Group, job: &Job) -> Value {
-    let mut template = merged(
-        template(group, &job.kind.to_string(), &job.store, &job.task),
-        json!({ "metadata": { "annotations": stays() }, "spec": { "restartPolicy": "Never" } }),
-    );
-    // A pod that is evicted says nothing about the backups, and is re-created.
-    let evicted = json!({ "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] });
-    let mut spec = json!({ "backoffLimit": 0, "podFailurePolicy": { "rules": [evicted] } });
+    let mut template = job_template(group, &job.kind.to_string(), &job.store, &job.task);
+    let mut spec = tried_once();
     if job.kind == JobKind::Drill {
         template = with_server(group, job.bytes, template);
         spec = with(spec, "activeDeadlineSeconds", json!(DRILL_TIMEOUT_SECONDS));
@@ -134,6 +129,19 @@ pub fn job(group: &Group, job: &Job) -> Value {
         unwanted_job(group, job.kind),
         json!({ "metadata": { "annotations": annotations }, "spec": spec }),
     )
+}
+
+pub(super) fn job_template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Value {
+    merged(
+        template(group, component, store, task),
+        json!({ "metadata": { "annotations": stays() }, "spec": { "restartPolicy": "Never" } }),
+    )
+}
+
+/// The spec of a Job. A pod that is evicted says nothing about the backups, and is re-created.
+pub(super) fn tried_once() -> Value {
+    let evicted = json!({ "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] });
+    json!({ "backoffLimit": 0, "podFailurePolicy": { "rules": [evicted] } })
 }
 
 fn settings(group: &Group) -> PodSettings {
@@ -152,7 +160,8 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
             let all = with_data(group).map(|name| instance(group.host(name), PASSWORD));
             (LOGIN, login_secret(&group.name), vec![PASSWORD], all.collect())
         }
-        PodTask::Restore(_) | PodTask::Import(_) => {
+        // The fence of an upgrade lets this login in, and not that of the backup pod.
+        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Transfer(_) => {
             let all = with_data(group).map(|name| instance(group.host(name), name.as_str()));
             (
                 "quorate_admin",
@@ -195,11 +204,15 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
 /// A pod that is restored into another namespace must neither call the original's instances nor
 /// write into its line.
 fn as_variable(group: &Group, order: &PodOrder) -> String {
-    let end_of_host = |namespace: &str| format!(".{}.{namespace}.svc\"", replicas_service(group));
     let text = super::verbatim(&json!(order).to_string());
     let owner = |namespace: &str| format!("\"namespace\":\"{namespace}\"");
-    text.replace(&end_of_host(&group.namespace), &end_of_host(OWN_NAMESPACE))
-        .replace(&owner(&group.namespace), &owner(OWN_NAMESPACE))
+    in_own_namespace(&text, group).replace(&owner(&group.namespace), &owner(OWN_NAMESPACE))
+}
+
+/// The text of an order, in which the hosts of this group are in the pod's namespace.
+pub(super) fn in_own_namespace(order: &str, group: &Group) -> String {
+    let end_of_host = |namespace: &str| format!(".{}.{namespace}.svc\"", replicas_service(group));
+    order.replace(&end_of_host(&group.namespace), &end_of_host(OWN_NAMESPACE))
 }
 
 /// The limit of a container that holds every receipt: 1 KiB for each, twice the estimate of
@@ -225,7 +238,9 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     let settings = settings(group);
     let arguments: &[&str] = match task {
         PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => &["pod", "backup"],
-        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Drill { .. } => &["pod", "restore"],
+        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Transfer(_) | PodTask::Drill { .. } => {
+            &["pod", "restore"]
+        }
     };
     let mut mounts = vec![
         mount("store", STORE_FOLDER),
@@ -244,7 +259,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     }
     // Only a drill gets private keys.
     let (certificates, keys) = match task {
-        PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => {
+        PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup | PodTask::Transfer(_) => {
             (order.encrypts_with.as_slice(), PUBLIC_KEYS.to_vec())
         }
         PodTask::Drill { .. } => {

@@ -17,6 +17,7 @@ mod retry;
 mod revision;
 mod secrets;
 mod services;
+pub mod transfer;
 pub mod upgrade;
 mod workload;
 

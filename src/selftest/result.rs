@@ -128,6 +128,8 @@ pub enum Assumption {
     FollowerLendsCopy,
     #[strum(to_string = "No commit of SQL Server's own makes an upgrade roll back")]
     OwnCommitsAreRecognized,
+    #[strum(to_string = "Copies from log backups become a stage without seeding")]
+    StageFollowsLogBackups,
     #[strum(to_string = "A listener on 0.0.0.0 routes readers")]
     ListenerRoutes,
     #[strum(to_string = "An encrypted database is seeded")]

@@ -30,6 +30,8 @@ pub enum TestStep {
     FailedUpgrade,
     #[strum(to_string = "Upgrade that succeeds")]
     Upgrade,
+    #[strum(to_string = "Upgrade by log backups")]
+    LogBackupUpgrade,
     #[strum(to_string = "Read-only routing")]
     Routing,
     #[strum(to_string = "TDE")]

@@ -237,6 +237,7 @@ fn any_fence(tape: &mut Tape, observation: &mut Observation) {
     let (name, namespace, uid) = ("shop-v2".into(), "shop".into(), "1".into());
     let slot = tape.pick(&[Slot::Production, Slot::Stage]);
     observation.upgrade = tape.pick(&[false, true]).then_some(ActiveUpgrade {
+        restores: false,
         stage_fence: None,
         name,
         namespace,

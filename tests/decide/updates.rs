@@ -202,6 +202,7 @@ fn backs_up(observation: &mut Observation, seconds: u64) {
 fn upgrade() -> ActiveUpgrade {
     let (name, namespace, uid) = ("v2".into(), "shop".into(), "u".into());
     ActiveUpgrade {
+        restores: false,
         stage_fence: None,
         name,
         namespace,

@@ -66,7 +66,7 @@ pub(super) fn accepted(folder: &str) -> [usize; 2] {
 
 #[test]
 fn every_example_is_accepted_by_the_schema_and_by_the_parser() {
-    assert_eq!(accepted("deploy/examples"), [17, 7]);
+    assert_eq!(accepted("deploy/examples"), [18, 7]);
 }
 
 #[test]

@@ -88,7 +88,7 @@ fn the_smallest_group_is_accepted() {
 fn counts_of_replicas_from_zero_to_ten() {
     for s in 0..=10 {
         for a in 0..=9 {
-            let good = s >= 1 && (2..=9).contains(&(s + a));
+            let good = s >= 1 && s + a <= 9;
             let changes = [
                 ("/spec/synchronous/replicas", json!(s)),
                 ("/spec/asynchronous", json!({"replicas": a})),
@@ -106,7 +106,7 @@ fn a_primary_beside_a_configuration_only_replica_alone_is_refused() {
             ("/spec/synchronous/replicas", json!(1)),
             ("/spec/configurationOnly", json!({"replicas": 1})),
         ],
-        "a configuration-only replica holds none; add a synchronous replica",
+        "SQL Server needs two beside it; remove it, or add a synchronous replica",
     );
     accepted(&[
         ("/spec/synchronous/replicas", json!(2)),
@@ -120,6 +120,12 @@ fn a_primary_beside_a_configuration_only_replica_alone_is_refused() {
         &[("/spec/configurationOnly", json!({"replicas": -1}))],
         "replicas must not be negative",
     );
+}
+
+#[test]
+fn one_replica_is_refused_on_standard() {
+    let changes = [("/spec/synchronous/replicas", json!(1)), ("/spec/edition", json!("Standard"))];
+    refused(&changes, "must be 2 with edition Standard");
 }
 
 #[test]

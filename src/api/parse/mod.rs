@@ -168,11 +168,10 @@ fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
         "set it to 1: SQL Server allows one",
     );
     validator.require(
-        data >= 2,
-        "spec.synchronous.replicas",
-        "and spec.asynchronous.replicas together must be at least 2: a primary needs a secondary \
-         that holds data",
-        "add a synchronous replica",
+        data != 1 || c == 0,
+        "spec.configurationOnly.replicas",
+        "must be 0 in a group with one data replica, because SQL Server needs two beside it",
+        "remove it, or add a synchronous replica",
     );
     validator.require(
         data <= MAX_DATA_REPLICAS,
@@ -199,6 +198,12 @@ fn check_counts(validator: &mut Validator, spec: &AvailabilityGroupSpec) {
 /// Standard only has basic availability groups (SQL Server docs, "Basic availability groups for a
 /// single database").
 fn check_basic(validator: &mut Validator, spec: &AvailabilityGroupSpec, data: i64) {
+    validator.require(
+        data != 1,
+        "spec.synchronous.replicas",
+        "must be 2 with edition Standard, whose groups cannot get a replica later",
+        "add a replica, or set spec.edition to Developer",
+    );
     validator.require(
         data <= 2,
         "spec.edition",

@@ -175,7 +175,7 @@ fn a_primary_beside_a_configuration_only_replica_alone_is_refused() {
     assert!(
         refused
             .to_string()
-            .contains("a primary needs a secondary that holds data; add a synchronous replica")
+            .contains("SQL Server needs two beside it; remove it, or add a synchronous replica")
     );
 }
 

@@ -35,7 +35,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
     let (Some(production), Some(stage)) = (production, stage) else {
         return Err(FieldErrors(validator.0));
     };
-    let Some(script) = script(&mut validator, &spec.script) else {
+    let given = spec.script.as_ref();
+    let Some(script) = given.map_or(Some(Script::Nothing), |it| script(&mut validator, it)) else {
         return Err(FieldErrors(validator.0));
     };
     let desired = DesiredUpgrade {
@@ -48,9 +49,10 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         extra_selector: extra_selector(&mut validator, &spec.traffic),
         database,
         restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
+        transport: spec.transport,
         script,
-        script_time: seconds(spec.script.timeout_seconds, DEFAULT_SCRIPT_SECONDS),
-        pauses: spec.script.on_failure == Some(OnFailure::Pause),
+        script_time: seconds(given.and_then(|it| it.timeout_seconds), DEFAULT_SCRIPT_SECONDS),
+        pauses: given.and_then(|it| it.on_failure) == Some(OnFailure::Pause),
         verify: verifications(&mut validator, "spec.verify", &spec.verify),
         rehearsal: spec.rehearsal,
         read_only: seconds(read_only.maximum_seconds, DEFAULT_READ_ONLY_SECONDS),

@@ -76,10 +76,16 @@ use std::collections::BTreeMap;
     .field_path(".synchronous.replicas"))]
 #[x_kube(validation =
     Rule::new("self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas \
-               : 0) >= 2")
-    .message("spec.synchronous.replicas and spec.asynchronous.replicas together must be at \
-              least 2: a primary needs a secondary that holds data, and a configuration-only \
-              replica holds none; add a synchronous replica")
+               : 0) != 1 || !has(self.configurationOnly) || self.configurationOnly.replicas == 0")
+    .message("spec.configurationOnly.replicas must be 0 in a group with one data replica: SQL \
+              Server needs two beside it; remove it, or add a synchronous replica")
+    .field_path(".configurationOnly.replicas"))]
+#[x_kube(validation =
+    Rule::new("!has(self.edition) || !self.edition.matches('(?i)standard') || \
+               self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas \
+               : 0) != 1")
+    .message("spec.synchronous.replicas must be 2 with edition Standard, whose groups cannot get \
+              a replica later; add a replica, or set spec.edition to Developer")
     .field_path(".synchronous.replicas"))]
 #[x_kube(validation =
     Rule::new("self.synchronous.replicas + (has(self.asynchronous) ? self.asynchronous.replicas \
@@ -244,7 +250,7 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(min = 1, max = 128), regex(pattern = "^[A-Za-z0-9_]+$"))]
     pub collation: Option<String>,
     /// Synchronous-commit replicas, which vote and may become primary: 1 to 5, or up to 3 with SQL
-    /// Server 2017. Use 3 for automatic failover without data loss.
+    /// Server 2017. Use 3 for automatic failover without data loss, and 1 for development.
     pub synchronous: DataReplicas,
     /// Asynchronous-commit replicas, which do not vote and are never promoted automatically: 0 to
     /// 8.

@@ -2,7 +2,10 @@
 //! it, and until then the upgrade can be undone without loss.
 
 use super::{Scalar, upgrade_status::RollingUpgradeStatus};
-use crate::model::upgrade::{Approval, RehearsalMode};
+use crate::model::{
+    transfer::TransportKind,
+    upgrade::{Approval, RehearsalMode},
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -71,7 +74,7 @@ use std::collections::BTreeMap;
     .message("spec.production.endpoint and spec.stage.endpoint are both required, unless both and \
               spec.traffic.service are omitted"))]
 #[x_kube(validation =
-    Rule::new("has(self.script.configMap) != has(self.script.job)")
+    Rule::new("!has(self.script) || has(self.script.configMap) != has(self.script.job)")
     .message("spec.script must have exactly one of configMap and job: files that Quorate runs, \
               or a Job of your own")
     .field_path(".script"))]
@@ -108,15 +111,21 @@ pub struct RollingUpgradeSpec {
     pub geo: Option<Geo>,
     /// The Services that the switch routes to the new version.
     pub traffic: Traffic,
-    /// The migration script, which runs on the stage's databases.
-    pub script: Script,
+    /// How the databases get to the stage: DistributedGroup, or LogBackups, which needs
+    /// production's `spec.backup` and works in one region. Default: DistributedGroup if it can work.
+    /// It cannot on Standard, without readable secondaries, or onto a newer major version.
+    pub transport: Option<TransportKind>,
+    /// The migration script, which runs on the stage's databases. Default: none, as for a new
+    /// version of SQL Server alone.
+    pub script: Option<Script>,
     /// Queries that run on the stage after the script. Each must return the expected value.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub verify: Vec<Verification>,
     /// Runs the script and the `verify` queries on a copy first, and predicts production's
     /// read-only time. The upgrade does not start if that exceeds `readOnly.maximumSeconds`. First:
-    /// continue after the rehearsal. Only: wait until you remove this field. Default: no rehearsal.
+    /// continue after the rehearsal. Only: wait until you remove this field. Default: First for a
+    /// stage on a newer major version, otherwise no rehearsal.
     pub rehearsal: Option<RehearsalMode>,
     /// How long production may be read-only, and which logins may still connect to its primary.
     pub read_only: Option<ReadOnly>,

@@ -130,6 +130,10 @@ pub struct Upgrade {
     /// to its twin meanwhile.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub emptying: bool,
+    /// Whether the stage's copies are restored from production's backups. Nothing is seeded until
+    /// the switch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restores: bool,
 }
 
 /// What keeps writers out of a group: a logon trigger on every replica with data.

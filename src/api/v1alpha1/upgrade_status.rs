@@ -1,7 +1,7 @@
 //! The status of a staged upgrade, which also contains the record from which the next operator
 //! continues.
 
-use crate::model::upgrade::ScriptStatus;
+use crate::model::{transfer::TransportKind, upgrade::ScriptStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,12 @@ pub struct RollingUpgradeStatus {
     pub step: Option<String>,
     /// Attempt number. Increases when the upgrade restarts after a fix.
     pub attempt: Option<i32>,
+    /// How this attempt gets the databases to the stage.
+    pub transport: Option<TransportKind>,
+    /// Whether clients of `-rw` cannot read either while production is fenced, because it has no
+    /// secondary that admits them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub downtime: bool,
     /// The endpoint that users reach, or the group if the spec has no endpoints.
     pub online: Option<String>,
     /// Endpoints by name.
@@ -160,7 +166,7 @@ pub struct CopyStatus {
     /// copy was detached from production; the copy is kept for inspection. Discarded: users were
     /// switched back to production; the copy keeps their writes.
     pub state: Option<String>,
-    /// During seeding: amount sent and total size.
+    /// During seeding: amount sent and total size, or the progress of the restore.
     pub seeded: Option<String>,
     /// KiB of log that the stage has not received yet.
     pub send_queue: Option<i64>,

@@ -110,7 +110,7 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
             Ok(sets) if sets.is_empty() => state.copy(name, at.replica()).activity = Activity::Idle,
             Ok(sets) => {
                 let stem = format!("{}-import", plain(name));
-                let to = Destination { pod, at, site, stem, progress: &drop };
+                let to = Destination { pod, at, site, stem, lane: "restore", progress: &drop };
                 work.push(Pending { import, to, name, sets });
             }
             Err(problem) => state.copy(name, at.replica()).activity = Activity::Failed(problem),

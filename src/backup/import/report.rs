@@ -144,6 +144,7 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
         progress: progress(import, state, name, last),
         moment: last.map(|it| it.finished).unwrap_or_default(),
         line: None,
+        transfer: None,
         import: Some(Box::new(ImportReport {
             status,
             is_following,

@@ -247,7 +247,7 @@ async fn read(
     for kind in kinds {
         let answer = kube.annotated_job(&group.namespace, &job_name(group, kind), &group.uid).await;
         let found = |(view, mut annotations): (_, BTreeMap<_, _>)| {
-            let state = state(view)?;
+            let state = job_state(view)?;
             // Without its ID it is replaced, and gets the image that this operator names.
 
             let is_outdated =
@@ -304,7 +304,8 @@ async fn refusal_of_backup_pod(kube: &Kube, group: &Group) -> Option<String> {
     conditions.find(|it| it.type_ == "ReplicaFailure" && it.status == "True")?.message
 }
 
-fn state(view: JobView) -> Option<JobState> {
+/// The state of a Job that runs `quorate pod`. `None`: there is none.
+pub fn job_state(view: JobView) -> Option<JobState> {
     Some(match view {
         JobView::Absent => return None,
         JobView::Running(pod) => {

@@ -21,9 +21,8 @@ pub async fn read(
 ) -> Logs {
     let mut logs = Logs::new();
     for (database, &since) in commits {
-        let Some(until) = facts.last_commit(database).filter(|last| *last != since) else {
-            continue;
-        };
+        let last = facts.last_commit(database);
+        let Some(until) = last.filter(|_| !facts.ends_before(database, since)) else { continue };
         let unread = |why| LogFacts {
             since,
             since_at: None,
@@ -40,11 +39,12 @@ pub async fn read(
             Some(log) => LogFacts { until, ..log.clone() },
             None if until < since => unread(format!("its last commit is before {since}")),
             None => {
-                let answer = instances
-                    .run(replica, &Batch::new(RunAs::Admin, log::batch(database, since, until)))
-                    .await;
-                match answer {
-                    Ok(rows) => log::read(&rows, since, until).unwrap_or_else(unread),
+                let is_backup_end = facts.backed_up(database) == Some(since);
+                let batch = if is_backup_end { log::batch_after_backup } else { log::batch };
+                let read = if is_backup_end { log::read_after_backup } else { log::read };
+                let batch = Batch::new(RunAs::Admin, batch(database, since, until));
+                match instances.run(replica, &batch).await {
+                    Ok(rows) => read(&rows, since, until).unwrap_or_else(unread),
                     Err(error) if error.number() == Some(LOG_TRUNCATED) => log::gone(since, until),
                     Err(error) => unread(error.to_string()),
                 }

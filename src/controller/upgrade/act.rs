@@ -16,16 +16,18 @@ use crate::{
     },
     decide::{
         distributed::LinkStep,
+        observation::Work,
         reason::Severity,
         upgrade::{Action, Plan, Reason},
     },
     k8s::{self, text},
     model::{
         ActiveUpgrade, GroupName, ReplicaName, Slot,
+        backup_spec::JobKind,
         managed::{ObjectChange, PrincipalChange},
     },
     resources::{
-        PASSWORD,
+        PASSWORD, transfer,
         upgrade::{self, watchdog},
     },
     sql::{
@@ -46,6 +48,19 @@ impl Executable for Action {
     fn instance(&self) -> Option<&ReplicaName> {
         match self {
             Self::Sql(at, _) => Some(&at.replica),
+            _ => None,
+        }
+    }
+
+    fn work(&self) -> Option<Work> {
+        match self {
+            Self::StartTransfer(_) => Some(Work::StartJob(JobKind::Restore)),
+            Self::Sql(
+                _,
+                LinkStep::RecoverTransferred { copy, .. }
+                | LinkStep::AddTransferred { copy }
+                | LinkStep::JoinTransferred { copy },
+            ) => Some(Work::JoinRestored(copy.database.clone())),
             _ => None,
         }
     }
@@ -70,6 +85,7 @@ const fn may_back_off(step: &Action) -> bool {
                     | LinkStep::Discard { .. }
                     | LinkStep::TakeOutCopy { .. }
                     | LinkStep::DropLentCopy { .. }
+                    | LinkStep::DropTransferred { .. }
                     | LinkStep::DropRunner { .. }
             )
     )
@@ -268,6 +284,14 @@ impl UpgradeActor<'_> {
             }
             Action::StartWatchdog { until } => {
                 kube.create_if_absent(&self.objects().watchdog_job(*until)?).await
+            }
+            Action::StartTransfer(order) => {
+                self.state.observer.transfer.expire();
+                kube.create_if_absent(&self.objects().transfer_job(order)?).await
+            }
+            Action::ForgetTransfer => {
+                self.state.observer.transfer.expire();
+                kube.remove(&transfer::bare_job(desired)).await
             }
             Action::ForgetWatchdog => {
                 kube.remove(&watchdog::bare(desired, attempt, self.objects().stage()?)).await

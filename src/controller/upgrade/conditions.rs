@@ -75,6 +75,9 @@ fn read_only(observation: &UpgradeObservation, record: &Record) -> (bool, String
     let old = &observation.production.group;
     let why = match production {
         None => observation.production.why_missing(),
+        Some(group) if is_fenced && !group.serves_reads_when_fenced() => {
+            format!("{old} is closed: clients of its -rw Service can neither write nor read")
+        }
         Some(_) if is_fenced && record.is_switched() => format!("{old} stays read-only"),
         Some(_) if is_fenced => "production is read-only".into(),
         Some(group) if !group.leads() => format!("{old} follows its twin"),

@@ -16,6 +16,7 @@ mod spec;
 mod state;
 mod status;
 mod traffic;
+mod transfer;
 mod verify;
 
 pub use publish::fault;
@@ -54,7 +55,8 @@ async fn reconcile(
         }
     };
     act::collect(shared, &object, state).await;
-    let observation = Box::pin(state.observer.observe(shared, &object, desired, record))
+    let failing = state.failures.all();
+    let observation = Box::pin(state.observer.observe(shared, &object, desired, record, failing))
         .await
         .map_err(|error| {
             state.errors.failed(shared, &object, UNREAD, &error);

@@ -7,9 +7,13 @@ use crate::{
     k8s::{Error, Kube},
     model::{
         Group, ReplicaName, Slot,
+        transfer::Transfer,
         upgrade::{Script, ScriptOrder},
     },
-    resources::upgrade::{self, ScriptRun, watchdog},
+    resources::{
+        transfer,
+        upgrade::{self, ScriptRun, watchdog},
+    },
 };
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -80,8 +84,19 @@ impl<'a> ObjectWriter<'a> {
                 };
                 upgrade::own::job(&run, template, of_account)
             }
+            Script::Nothing => return Err(Error::Retry("the spec has no script".into())),
         };
         Ok(self.labelled(job))
+    }
+
+    pub fn transfer_job(&self, order: &Transfer) -> Result<Value, Error> {
+        let production = self.observed.instances.get(&Slot::Production).map(|it| &*it.group);
+        let backup = production.and_then(|group| group.backups.backup.as_ref());
+        let (production, backup) = production
+            .zip(backup)
+            .ok_or_else(|| Error::Retry("production has no spec.backup".into()))?;
+        let desired = &self.observed.desired;
+        Ok(self.labelled(transfer::job(desired, production, self.stage()?, &backup.store, order)))
     }
 
     pub fn stage(&self) -> Result<&'a Group, Error> {

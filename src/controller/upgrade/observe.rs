@@ -2,7 +2,7 @@
 
 use super::{
     dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, slot::SlotObserver, traffic,
-    verify::VerifyQueries,
+    transfer::TransferObserver, verify::VerifyQueries,
 };
 use crate::{
     api::{self, RollingUpgrade},
@@ -16,7 +16,7 @@ use crate::{
         watch::pod_errors,
     },
     decide::{
-        observation::upgrade::UpgradeStep,
+        observation::{Failing, upgrade::UpgradeStep},
         upgrade::{
             self, Record, UpgradeObservation,
             observation::{
@@ -69,6 +69,7 @@ pub struct Observer {
     /// The copies that `spec.geo` names.
     copies: [SlotObserver; 2],
     pub logins: Logins,
+    pub transfer: TransferObserver,
     /// What was read in the logs of a primary.
     logs: Option<(ReplicaName, Logs)>,
     /// The step and the kind of the Job's state, and since when they are the same.
@@ -106,6 +107,7 @@ impl Observer {
         object: &RollingUpgrade,
         desired: DesiredUpgrade,
         record: Option<Record>,
+        failing: Vec<Failing>,
     ) -> Result<ObservedUpgrade, Error> {
         if std::mem::replace(&mut self.generation, object.metadata.generation) != self.generation {
             self.expire();
@@ -215,6 +217,7 @@ impl Observer {
             script_files: surroundings.script_files,
             job,
             job_has_other_image,
+            transfer: None,
             lasting,
             answers: Vec::new(),
             answered_in: 0,
@@ -224,6 +227,9 @@ impl Observer {
             desired,
             approver: api::approver(object).map(Into::into),
         };
+        let of_stage = instances.get(&Slot::Stage);
+        observation.transfer =
+            Box::pin(self.transfer.observe(shared, &observation, of_stage, failing)).await;
         Box::pin(self.logins.observe(&mut observation, &instances)).await;
         self.logs = Box::pin(read_logs(&mut observation, &instances, self.logs.take())).await;
         Box::pin(self.verify(shared, &mut observation, instances.get(&Slot::Stage))).await;

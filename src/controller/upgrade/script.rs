@@ -41,6 +41,7 @@ pub async fn read(
                 Err(faults) => ScriptFacts::Wrong(faults.join("; ")),
             },
         },
+        Script::Nothing => ScriptFacts::Ready(String::new()),
         Script::Job(template) => {
             let template = Value::Object(template.clone());
             flaw(&template).map_or_else(

@@ -126,6 +126,7 @@ impl SlotObserver {
                     .iter()
                     .filter_map(|it| Some((it.name.clone(), it.connection.as_ref()?.name.clone())))
                     .collect(),
+                store: desired.backups.backup.as_ref().map(|it| it.store.clone()),
                 continues_predecessor: object.status.as_ref().is_some_and(|it| {
                     it.backup.as_ref().is_some_and(|it| it.continues_predecessor)
                 }),

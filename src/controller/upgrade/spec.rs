@@ -65,7 +65,8 @@ pub fn read(
         Ok(desired) => desired,
         Err(errors) => return Ok((record, frozen, Some(errors))),
     };
-    let rehearses = desired.rehearsal.is_some() || attempt.rehearsal.is_some();
+    let rehearses =
+        desired.rehearsal.is_some() || attempt.rehearsal.is_some() || attempt.inputs.converts;
     let mut conditions = object.status.iter().flat_map(|status| &status.conditions);
     let is_stuck =
         conditions.any(|condition| condition.reason == Reason::ScriptNotStarted.as_str());

@@ -11,13 +11,13 @@ use crate::{
         },
     },
     decide::{
-        distributed::{CopyFacts, link_name},
         observation::upgrade::UpgradeStep,
         upgrade::{
             Plan, Reason, Record, UpgradeObservation, left_behind,
             observation::SlotFacts,
             online,
             rehearsal::{RehearsalOutcome, RehearsalPhase},
+            transport::{self, CopyProgress},
         },
     },
     model::{self, DatabaseName},
@@ -51,6 +51,12 @@ pub fn status(
         conditions: Vec::new(),
         step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
+        transport: own.map(|record| record.inputs.transport),
+        downtime: observation
+            .production
+            .found
+            .as_ref()
+            .is_some_and(|it| !it.serves_reads_when_fenced()),
         online: online(observation).map(|slot| observation.slot(slot).name().into()),
         endpoints: endpoints(observation),
         read_only: record.and_then(|record| read_only(record, observation.at)),
@@ -246,37 +252,26 @@ fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
 }
 
 fn databases(observation: &UpgradeObservation, record: &Record) -> Vec<CopyStatus> {
-    let primary = observation.production.primary();
-    let link = primary.and_then(|facts| facts.links.get(&link_name(&observation.desired.uid)));
     let line = |name: &DatabaseName| {
-        let remote = link.and_then(|link| link.databases.get(name));
-        let seeded = primary.and_then(|facts| facts.sent(name)?.moved());
-        let seeded = seeded.map(|(bytes, total)| format!("{} of {} MiB", bytes >> 20, total >> 20));
-        CopyStatus {
-            name: name.to_string(),
-            state: Some(state(record, remote, seeded.is_some()).into()),
-            seeded,
-            send_queue: remote.map(|copy| copy.send_queue),
-            redo_queue: remote.map(|copy| copy.redo_queue),
-        }
+        let CopyProgress { state, seeded, send_queue, redo_queue } =
+            transport::of(record).progress(observation, name);
+        let state = Some(outcome(record).or(state).unwrap_or("Unknown").into());
+        CopyStatus { name: name.to_string(), state, seeded, send_queue, redo_queue }
     };
     record.inputs.databases.iter().map(line).collect()
 }
 
-fn state(record: &Record, remote: Option<&CopyFacts>, seeding: bool) -> &'static str {
-    match remote.map(|copy| copy.state.as_str()) {
-        _ if record.failed_for(Reason::Discarded) => "Discarded",
-        _ if record.failure.is_some() && record.cutover.barrier().is_some() => "Damaged",
-        // The barrier was found on every promoted copy before the script started.
-        _ if record.step == UpgradeStep::RunningScript
-            || record.took.iter().any(|(step, _)| *step == UpgradeStep::RunningScript) =>
-        {
-            "Proven"
-        }
-        _ if seeding => "Seeding",
-        Some("SYNCHRONIZED") => "Synchronized",
-        Some("SYNCHRONIZING") => "Synchronizing",
-        _ => "Unknown",
+/// The state of copies that no longer follow production.
+fn outcome(record: &Record) -> Option<&'static str> {
+    // The barrier was found on every promoted copy before the script started.
+    let is_proven = record.step == UpgradeStep::RunningScript
+        || record.took.iter().any(|(step, _)| *step == UpgradeStep::RunningScript);
+    if record.failed_for(Reason::Discarded) {
+        Some("Discarded")
+    } else if record.failure.is_some() && record.has_barrier() {
+        Some("Damaged")
+    } else {
+        is_proven.then_some("Proven")
     }
 }
 

@@ -10,6 +10,7 @@ use super::{
     import::{CutoverMode, ImportStatus},
     line::{Inventory, Owner},
     schedule::Schedule,
+    transfer::{Transfer, TransferReport},
     upgrade::Verification,
 };
 use jiff::Timestamp;
@@ -155,6 +156,17 @@ pub struct ImportOrder {
     pub own_store: Option<Store>,
 }
 
+/// The rest of the pod's order is about production.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TransferOrder {
+    pub transfer: Transfer,
+    /// The stage, with the values that [`PodOrder`] has for production.
+    pub stage: GroupName,
+    pub instances: Vec<SqlAddress>,
+    pub authorities_file: String,
+    pub keeps_credential: bool,
+}
+
 /// How a pod reaches an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlAddress {
@@ -183,6 +195,8 @@ pub enum PodTask {
     Restore(Restore),
     /// Follow the backups of another server on every instance, until the cutover.
     Import(ImportOrder),
+    /// Restore the group's backups on the stage of an upgrade, and keep following them.
+    Transfer(TransferOrder),
     /// Restore these databases to a moment of the last day, and check them.
     Drill { databases: Vec<DatabaseName>, verify: Vec<Verification> },
 }
@@ -250,6 +264,8 @@ pub enum BackupReport {
         line: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         import: Option<Box<ImportReport>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        transfer: Option<Box<TransferReport>>,
     },
 }
 
@@ -506,6 +522,11 @@ impl BackupReport {
         } else {
             link.map_or(RestorePhase::Running, RestorePhase::AwaitsLink)
         })
+    }
+
+    /// What the Job of an upgrade has reported.
+    pub fn transfer(&self) -> Option<&TransferReport> {
+        if let Self::Restoring { transfer, .. } = self { transfer.as_deref() } else { None }
     }
 
     /// Whether it marks a RESTORING copy as Quorate's.

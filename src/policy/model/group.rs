@@ -213,6 +213,11 @@ pub enum SecondaryConnections {
 }
 
 impl SecondaryConnections {
+    /// Whether a group with this many data replicas has a secondary that admits every client.
+    pub fn serve_any_client(self, data_replicas: usize) -> bool {
+        self == Self::All && data_replicas > 1
+    }
+
     /// The keyword for T-SQL.
     pub fn keyword(self) -> &'static str {
         match self {
@@ -451,6 +456,11 @@ impl Group {
     /// The number of synchronous replicas that the spec asks for.
     pub fn synchronous(&self) -> u32 {
         self.replicas.values().filter(|mode| **mode == Mode::Synchronous).count() as u32
+    }
+
+    /// The number of replicas with data that the spec asks for.
+    pub fn data_replicas(&self) -> usize {
+        self.replicas.values().filter(|mode| mode.holds_data()).count()
     }
 
     /// The sum of [`quantity::of`] over the instances.

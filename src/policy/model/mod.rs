@@ -33,6 +33,7 @@ pub mod sequence;
 pub mod service;
 pub mod stage_fence;
 pub mod status;
+pub mod transfer;
 pub mod twin;
 pub mod update;
 pub mod upgrade;

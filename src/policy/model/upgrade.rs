@@ -1,7 +1,10 @@
 //! What the spec of a `RollingUpgrade` asks for, and what the upgrade needs from its groups
 //! (docs/design/upgrades.md).
 
-use super::{DatabaseName, GroupName, LoginName, ReplicaName, name::hash, stage_fence::StageFence};
+use super::{
+    DatabaseName, GroupName, LoginName, ReplicaName, name::hash, stage_fence::StageFence,
+    transfer::TransportKind,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::{As, NoneAsEmptyString, Same};
@@ -36,6 +39,9 @@ pub struct ActiveUpgrade {
     /// twin meanwhile.
     #[serde(default)]
     pub emptying: bool,
+    /// Whether a Job restores the copies of this stage. Nothing is seeded until the switch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restores: bool,
 }
 
 /// The part that a group plays in an upgrade.
@@ -188,6 +194,9 @@ pub struct DesiredUpgrade {
     /// Whether the application pods that users have left are restarted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarts_old_pods: bool,
+    /// `None`: Preflight chooses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transport: Option<TransportKind>,
     pub script: Script,
     /// How long the script may run.
     pub script_time: Duration,
@@ -302,6 +311,7 @@ impl DesiredUpgrade {
             switched: false,
             lent: None,
             emptying: false,
+            restores: false,
         }
     }
 
@@ -393,6 +403,8 @@ pub enum Script {
         #[schemars(with = "String")]
         serde_json::Map<String, serde_json::Value>,
     ),
+    /// The spec has no script.
+    Nothing,
 }
 
 /// A pod that waits for the stage has this `program_name`, followed by its ID.
@@ -402,7 +414,7 @@ impl Script {
     /// Whether its pod is started before production becomes read-only. Quorate's init containers
     /// need Linux.
     pub fn starts_early(&self) -> bool {
-        let Self::Job(spec) = self else { return true };
+        let Self::Job(spec) = self else { return *self != Self::Nothing };
         let is = |pointer: &str, value: &str| {
             spec.get("template").and_then(|it| it.pointer(pointer)).is_some_and(|it| it == value)
         };

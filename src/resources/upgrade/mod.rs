@@ -98,7 +98,7 @@ fn unowned(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) 
     manifest(api_version, kind, &desired.namespace, name, json!({ "labels": labels }))
 }
 
-fn object(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) -> Value {
+pub(super) fn object(desired: &DesiredUpgrade, api_version: &str, kind: &str, name: &str) -> Value {
     let owners = owners("RollingUpgrade", &desired.name, &desired.uid);
     let metadata = json!({ "labels": { INSTANCE: desired.name }, "ownerReferences": owners });
     merged(unowned(desired, api_version, kind, name), json!({ "metadata": metadata }))

@@ -7,6 +7,7 @@
 
 pub(crate) mod apply;
 
+pub mod barrier;
 pub mod header;
 pub mod printed;
 pub mod probe;

@@ -40,6 +40,7 @@ fn a_pod_probes_and_reports() {
     let (group, database) = names();
     let report = BackupReport::Restoring {
         progress: "log 1 of 2".into(),
+        transfer: None,
         moment: jiff::Timestamp::UNIX_EPOCH,
         line: None,
         import: None,

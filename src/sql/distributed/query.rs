@@ -166,6 +166,8 @@ fn databases_batch() -> String {
 SELECT d.name, d.state_desc, CAST(DATABASEPROPERTYEX(d.name, N'Updateability') AS nvarchar(128)) AS updateability,
        CAST(d.recovery_model AS int) AS recovery_model, d.log_reuse_wait_desc,
        CASE WHEN rc.last_log_backup_lsn IS NULL THEN 0 ELSE 1 END AS log_chain, g.name AS group_name,
+       CAST(rc.last_log_backup_lsn AS nvarchar(30)) AS backed_up,
+       CASE WHEN 1 IN (d.is_trustworthy_on, d.is_db_chaining_on, d.is_honor_broker_priority_on) THEN 1 ELSE 0 END AS lost_by_restore,
        (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id AND f.type = 0) AS pages,
        {FORK} AS fork,
        {END} AS last_lsn

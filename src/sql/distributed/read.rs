@@ -176,6 +176,8 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, LinkedDatabase>
             writable: row.text("updateability")?.as_deref() == Some("READ_WRITE"),
             full_recovery: row.is_set("recovery_model")?,
             log_chain: row.is_set("log_chain")?,
+            backed_up: lsn(&row, "backed_up")?,
+            has_option_lost_by_restore: row.is_set("lost_by_restore")?,
             group: row.name("group_name")?,
             bytes: row.number("pages")?.map(|pages| pages.saturating_mul(8_192)),
             fork: row.text("fork")?.filter(|guid| guid.len() == 36),
@@ -191,7 +193,7 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, LinkedDatabase>
 
 /// The progress of one database in one direction. `machine` is the other end: `tcp://host:port`, or
 /// the bare name.
-struct Transfer {
+struct SeedingTransfer {
     database: Option<String>,
     machine: Option<String>,
     source: bool,
@@ -209,8 +211,8 @@ fn is_at(machine: Option<&str>, partner: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', ':', '-']))
 }
 
-fn read_transfer(row: Cells<'_>) -> Result<Transfer, String> {
-    Ok(Transfer {
+fn read_transfer(row: Cells<'_>) -> Result<SeedingTransfer, String> {
+    Ok(SeedingTransfer {
         database: row.text("local_database_name")?,
         machine: row.text("remote_machine_name")?,
         source: row.text("role_desc")?.is_some_and(|role| role.eq_ignore_ascii_case("source")),
@@ -230,9 +232,10 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
         let database = row.text("database_name")?;
         let partner = row.text("partner")?;
         let source = row.is_set("is_source")?;
-        let fits =
-            |transfer: &&Transfer| transfer.source == source && transfer.database == database;
-        let with = |transfer: &&Transfer| {
+        let fits = |transfer: &&SeedingTransfer| {
+            transfer.source == source && transfer.database == database
+        };
+        let with = |transfer: &&SeedingTransfer| {
             partner.as_ref().is_some_and(|partner| is_at(transfer.machine.as_deref(), partner))
         };
         let transfer =

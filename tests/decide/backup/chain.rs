@@ -229,3 +229,31 @@ fn a_later_era_replaces_a_discarded_log_that_reaches_further_and_its_moments_can
         .map(|it| in_epoch(2 * EPOCHS_PER_ERA + 1, it));
     plans(&[discarded, later].concat(), &[(250, "100 200 300!"), (LATEST, "420 500")]);
 }
+
+#[test]
+fn a_copy_goes_on_only_from_a_backup_that_the_chain_still_has() {
+    // The next primary lacked the end of this backup, and has written other log in its place.
+    let undone = log(300, 10, 20);
+    let all = [
+        full(100, 5),
+        log(200, 1, 10),
+        undone.clone(),
+        in_epoch(2, log(400, 10, 25)),
+        in_epoch(2, log(500, 25, 30)),
+    ];
+    let chain = Chain::new(&all);
+    for (last, redo, wanted) in [
+        (&all[0], 5, Some(vec![200, 400, 500])),
+        (&all[1], 10, Some(vec![400, 500])),
+        // Its restore was interrupted.
+        (&all[3], 10, Some(vec![400, 500])),
+        (&all[4], 30, Some(vec![])),
+        (&undone, 20, None),
+        // Somebody else has restored more.
+        (&all[1], 20, None),
+    ] {
+        let rest = chain.after_backup(&last.files.stem, lsn(redo));
+        let rest = rest.map(|all| all.iter().map(|it| it.began.as_second()).collect::<Vec<_>>());
+        assert_eq!(rest, wanted, "{} up to {redo}", last.files.stem);
+    }
+}

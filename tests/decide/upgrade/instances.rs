@@ -82,6 +82,10 @@ impl World {
             | LinkStep::RequireTwin { .. }
             | LinkStep::JoinCopy { .. }
             | LinkStep::DropCopy { .. } => unreachable!("a step of twins"),
+            LinkStep::RecoverTransferred { .. }
+            | LinkStep::AddTransferred { .. }
+            | LinkStep::JoinTransferred { .. }
+            | LinkStep::DropTransferred { .. } => unreachable!("this model has the link"),
             LinkStep::AllowContained => unreachable!("no instance of this model has the option"),
             LinkStep::PrepareRunner { .. } | LinkStep::Managed(_) => {}
         }

@@ -48,6 +48,7 @@ impl World {
             leads_to: BTreeMap::from([(endpoint.clone(), 2)]),
         });
         let mut observation = UpgradeObservation {
+            transfer: None,
             dry_run: None,
             successor: None,
             geo: None,

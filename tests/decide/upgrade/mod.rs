@@ -452,6 +452,7 @@ fn an_operator_that_dies_after_the_checks_asks_nobody_who_is_gone() {
 fn another(name: &str) -> ActiveUpgrade {
     let (namespace, uid) = ("shop".into(), "another".into());
     ActiveUpgrade {
+        restores: false,
         stage_fence: None,
         name: name.into(),
         namespace,

@@ -112,6 +112,7 @@ impl World {
             restoring: None,
         };
         let desired = DesiredUpgrade {
+            transport: None,
             start_deadline: None,
             is_immediate: false,
             extra_selector: Default::default(),
@@ -395,9 +396,10 @@ impl World {
             }
             Action::ForgetRehearsal => self.lent.job = None,
             Action::StartWatchdog { .. } | Action::ForgetWatchdog | Action::EmitEvent(..) => {}
-            Action::LeadDatabase { .. } | Action::RestartPods { .. } => {
-                self.fail("the spec does not ask for that")
-            }
+            Action::LeadDatabase { .. }
+            | Action::RestartPods { .. }
+            | Action::StartTransfer(_)
+            | Action::ForgetTransfer => self.fail("the spec does not ask for that"),
             Action::Sql(at, statement) => return self.tell(at, statement),
         }
         true

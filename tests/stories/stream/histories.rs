@@ -113,7 +113,13 @@ async fn by_hand(shop: &Shop, backups: &[&Receipt], moment: Timestamp) -> (Vec<i
     });
     shop.sql(&reports::write(
         &copy,
-        &BackupReport::Restoring { progress: String::new(), moment, line: None, import: None },
+        &BackupReport::Restoring {
+            progress: String::new(),
+            moment,
+            line: None,
+            import: None,
+            transfer: None,
+        },
     ))
     .await;
     for Receipt { files: backup, .. } in backups {

@@ -163,7 +163,9 @@ impl Shop {
     pub fn order(&self, task: PodTask) -> PodOrder {
         let (login, hosts): (_, &[&str]) = match task {
             PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => (LOGIN, &MEMBERS),
-            PodTask::Restore(_) | PodTask::Import(_) => ("quorate_admin", &MEMBERS),
+            PodTask::Restore(_) | PodTask::Import(_) | PodTask::Transfer(_) => {
+                ("quorate_admin", &MEMBERS)
+            }
             PodTask::Drill { .. } => ("sa", &[SPARE]),
         };
         let host = if self.provider.is_s3() { Bucket::ENDPOINT } else { Azurite::ENDPOINT };

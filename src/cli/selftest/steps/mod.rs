@@ -14,8 +14,8 @@ use crate::selftest::result::{StepVerdict, TestStep};
 /// Says what a step needs, and this run does not have.
 pub fn lack(test: &RunningTest<'_>, step: TestStep) -> Option<String> {
     use TestStep::{
-        Backup, EncryptedSeeding, Encryption, FailedUpgrade, Import, Restore, Routing, Update,
-        Upgrade,
+        Backup, EncryptedSeeding, Encryption, FailedUpgrade, Import, LogBackupUpgrade, Restore,
+        Routing, Update, Upgrade,
     };
     let is_basic = test.scratch.edition.is_basic();
     let has_passed =
@@ -24,13 +24,17 @@ pub fn lack(test: &RunningTest<'_>, step: TestStep) -> Option<String> {
         Update if test.next_image.is_none() => {
             "it needs two images: pass --image, and --like or --from-image"
         }
-        Backup | Restore | Import if test.scratch.store.is_none() => backups::NO_STORE,
+        Backup | Restore | Import | LogBackupUpgrade if test.scratch.store.is_none() => {
+            backups::NO_STORE
+        }
         Restore | EncryptedSeeding if is_basic => {
             "it adds a second database, which a basic availability group cannot have"
         }
-        FailedUpgrade | Upgrade => is_basic.then_some("a basic availability group has no stage")?,
+        FailedUpgrade | Upgrade if is_basic => {
+            "it needs a distributed availability group, which a basic one cannot be part of"
+        }
         Routing if is_basic => "the secondary of a basic availability group cannot be read",
-        Restore if !has_passed(Backup) => "it needs the step Backup to pass",
+        Restore | LogBackupUpgrade if !has_passed(Backup) => "it needs the step Backup to pass",
         EncryptedSeeding if !has_passed(Encryption) => "it needs the step TDE to pass",
         _ => return None,
     };
@@ -51,6 +55,7 @@ pub async fn take(test: &mut RunningTest<'_>, step: TestStep) -> Stepped {
         TestStep::Import => Box::pin(backups::import(test)).await,
         TestStep::FailedUpgrade => Box::pin(upgrades::fails(test)).await,
         TestStep::Upgrade => Box::pin(upgrades::succeeds(test)).await,
+        TestStep::LogBackupUpgrade => Box::pin(upgrades::by_log_backups(test)).await,
         TestStep::Routing => Box::pin(features::routing(test)).await,
         TestStep::Encryption => Box::pin(features::encryption(test)).await,
         TestStep::EncryptedSeeding => Box::pin(features::encrypted_seeding(test)).await,

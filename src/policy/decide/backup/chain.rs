@@ -264,6 +264,26 @@ impl Chain {
         Some(RestorePlan { steps: logs.map(whole).collect(), moment: run.reach })
     }
 
+    /// The backups that bring a copy to the end. `stem` names the last backup whose restore has
+    /// begun there, and its log ends at `redo`. `None`: the chain does not lead on from that backup.
+    /// A position alone proves nothing, because a failover gives the same LSNs to other commits.
+    pub fn after_backup(&self, stem: &str, redo: Lsn) -> Option<Vec<Receipt>> {
+        let is_it = |receipt: &Receipt| receipt.files.stem == stem;
+        let logs = self.runs.last().map_or(&[][..], |run| &run.logs);
+        let newest = self.to_the_end().map(|plan| plan.steps).unwrap_or_default();
+        let newest: Vec<_> = newest.into_iter().map(|step| step.receipt).collect();
+        let rest = if let Some(at) = logs.iter().position(is_it) {
+            let log = logs.get(at)?;
+            logs.get(at..).filter(|_| (log.first..=log.last).contains(&redo))?
+        } else if let Some(at) = newest.iter().position(is_it) {
+            newest.get(at..).filter(|rest| rest.first().is_some_and(|data| redo <= data.last))?
+        } else {
+            let data = self.data.iter().find(|data| is_it(data) && data.last == redo)?;
+            logs.get(self.runs.last()?.after(data)?..)?
+        };
+        Some(rest.iter().filter(|it| it.first < it.last && redo < it.last).cloned().collect())
+    }
+
     fn to_the_end(&self) -> Option<RestorePlan> {
         // Behind a gap that is not bridged, the end is out of reach.
         let data = self.data.last().filter(|_| !self.needs_data())?;

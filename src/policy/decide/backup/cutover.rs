@@ -27,7 +27,7 @@ use std::time::Duration;
 /// A copy cannot join: it is not recovered far enough, not rolled forward far enough, or lacks log.
 pub const CANNOT_JOIN: [i32; 3] = [1408, 1412, 1478];
 /// ADD DATABASE asks for a backup first.
-const NEEDS_BACKUP: i32 = 1475;
+pub const NEEDS_BACKUP: i32 = 1475;
 /// The secondary is not connected, or has not heard of the database.
 const NOT_YET: [i32; 2] = [35_250, 41_132];
 /// Any other error of SQL Server counts as a refusal after this time.
@@ -54,6 +54,7 @@ fn is_added(view: &View<'_>, name: &DatabaseName) -> bool {
 /// Whether nothing may be seeded to a replica yet.
 pub fn holds_seeding(view: &View<'_>, replica: &ReplicaName) -> bool {
     view.record.cutover.as_ref().is_some_and(|it| it.unjoined.contains(replica))
+        || view.observation.is_restored_by_upgrade()
 }
 
 /// Whether a replica keeps its fence, because it may have recovered a copy and lost its role before

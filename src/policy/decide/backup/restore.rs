@@ -344,8 +344,8 @@ pub fn why_nothing(observation: &Observation) -> Option<String> {
 
 /// A sentence about a database whose restore was given up halfway.
 pub fn left_over(observation: &Observation) -> Option<String> {
-    let primary =
-        observation.record.as_ref().filter(|_| !copies::from_backups(observation))?.primary();
+    let is_wanted = copies::from_backups(observation) || observation.is_restored_by_upgrade();
+    let primary = observation.record.as_ref().filter(|_| !is_wanted)?.primary();
     let is_ours =
         |name| matches!(observation.backups.report(name), Some(BackupReport::Restoring { .. }));
     let mut all = observation.facts(primary)?.databases.iter();

@@ -192,6 +192,12 @@ pub struct LinkedDatabase {
     pub full_recovery: bool,
     /// Whether it has a log chain (`last_log_backup_lsn` is set).
     pub log_chain: bool,
+    /// Where its next log backup begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backed_up: Option<Lsn>,
+    /// Whether TRUSTWORTHY, DB_CHAINING or HONOR_BROKER_PRIORITY is on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_option_lost_by_restore: bool,
     /// The availability group that the database is in, never a link. `None`: it is in none.
     pub group: Option<GroupName>,
     /// The two parts of its [`Position`].
@@ -405,13 +411,26 @@ impl LinkProbe {
         self.copy(database)?.committed
     }
 
-    /// What clients have committed in a database after this commit, up to its last one.
+    /// Where the next log backup of a database begins.
+    pub fn backed_up(&self, database: &DatabaseName) -> Option<Lsn> {
+        self.databases.get(database)?.backed_up
+    }
+
+    /// Whether a database has no commit after `since`, which is a commit or the end of its last log
+    /// backup. That end is the first position that the backup lacks.
+    pub fn ends_before(&self, database: &DatabaseName, since: Lsn) -> bool {
+        let is_backup_end = self.backed_up(database) == Some(since);
+        self.last_commit(database)
+            .is_some_and(|last| if is_backup_end { last < since } else { last == since })
+    }
+
+    /// What clients have committed in a database after such a position, up to its last commit.
     pub fn writes_since(&self, database: &DatabaseName, since: Lsn) -> Writes {
         let Some(last) = self.last_commit(database) else {
             return Writes::Unread("its last commit is unknown".into());
         };
         match self.logs.get(database) {
-            _ if last == since => Writes::None,
+            _ if self.ends_before(database, since) => Writes::None,
             Some(log) if log.since == since && log.until == last => log.writes.clone(),
             _ => Writes::Unread("no answer yet".into()),
         }

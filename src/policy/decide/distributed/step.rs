@@ -7,7 +7,8 @@ use super::Mark;
 use crate::{
     decide::proof::Proof,
     model::{
-        DatabaseName, GroupName, Mode, ReplicaName, group::ENDPOINT_PORT, managed::ObjectChange,
+        DatabaseName, GroupName, Lsn, Mode, ReplicaName, group::ENDPOINT_PORT,
+        managed::ObjectChange,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,13 @@ pub enum DropAs {
     Leftover,
     /// The record of twins names a newer link. A follower's databases are RESTORING afterwards.
     Outdated,
+}
+
+/// A copy on a stage. Statements refuse it unless its report names the upgrade with this UID.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TransferredCopy {
+    pub database: DatabaseName,
+    pub upgrade: String,
 }
 
 /// One change on an instance.
@@ -146,6 +154,22 @@ pub enum LinkStep {
         /// database of this name.
         mark: Option<String>,
     },
+    /// `RESTORE .. WITH RECOVERY` of a copy that the Job of an upgrade has restored, on the stage's
+    /// primary. It gets its owner and [`Mark::Stage`]. Refused unless its log ends at `end`.
+    RecoverTransferred {
+        copy: TransferredCopy,
+        end: Lsn,
+        enables_broker: bool,
+        mark: String,
+        /// A rehearsal's copy has no barrier from production, and gets `mark` as that, too.
+        is_rehearsal: bool,
+    },
+    /// `ADD DATABASE` for that copy. Refused while a replica would be seeded.
+    AddTransferred { copy: TransferredCopy },
+    /// `SET HADR AVAILABILITY GROUP` for such a copy on a secondary.
+    JoinTransferred { copy: TransferredCopy },
+    /// Drop such a copy, on the primary after removing it from the group.
+    DropTransferred { proof: Proof, upgrade: String },
     /// Give a stage one of production's logins or jobs.
     Managed(ObjectChange),
     /// Create the login that the script uses, and make it a member of `db_owner` in each database.
@@ -197,6 +221,7 @@ impl LinkStep {
         match self {
             Self::Discard { proof, .. }
             | Self::DropLentCopy { proof, .. }
+            | Self::DropTransferred { proof, .. }
             | Self::DropCopy { proof } => Some(proof),
             _ => None,
         }
@@ -230,7 +255,14 @@ impl LinkStep {
             Self::WriteMark { database, .. } => {
                 format!("writing an extended property of database {database}")
             }
-            Self::Discard { proof, .. } | Self::DropCopy { proof } => {
+            Self::RecoverTransferred { copy, .. } => format!("recovering {}", copy.database),
+            Self::AddTransferred { copy } => format!("adding {} to the group", copy.database),
+            Self::JoinTransferred { copy } => {
+                format!("joining the restored {} to the group", copy.database)
+            }
+            Self::Discard { proof, .. }
+            | Self::DropCopy { proof }
+            | Self::DropTransferred { proof, .. } => {
                 format!("dropping the copy of database {}", proof.copy.database)
             }
             Self::TakeOutCopy { database, .. } => {

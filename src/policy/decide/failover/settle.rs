@@ -39,6 +39,7 @@ pub fn settle(view: &View<'_>) -> Plan {
     );
     let mut next = record.clone();
     let mut steps = rejoin::steps(view, databases::may_be_followed(view));
+    steps.extend(fence::end_former_readers(view.observation, primary));
     steps.extend(setup::exchange(view.observation));
     steps.extend(membership::joins(view, &mut next));
     steps.extend(restore::start_early(view.observation));
@@ -57,6 +58,7 @@ fn serve(view: &View<'_>, settled: Election) -> Plan {
         readable: false,
     });
     effects.extend(sessions(view, &settled));
+    effects.extend(fence::end_former_readers(view.observation, &primary));
     let moved =
         settled.cause.planned && settled.cause.from.as_ref().is_some_and(|from| *from != primary);
     let reason = match (settled.cause.forced.is_some(), moved) {

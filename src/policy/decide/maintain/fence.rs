@@ -39,9 +39,18 @@ pub fn writers(observation: &Observation) -> Writers {
         true if versions::is_replaced(observation) => Writers::Nobody,
         // The secondaries have nothing to read yet.
         true if observation.running_cutover().is_some() => Writers::Primary,
+        // The trigger refuses clients there, and lets them in again by itself when it expires.
+        true if is_down_for_upgrade(observation) => Writers::Primary,
         true if is_closed(observation) => Writers::Readers,
         true => Writers::Primary,
     }
+}
+
+/// Whether an upgrade's fence leaves the clients of `-rw` no secondary to read from.
+fn is_down_for_upgrade(observation: &Observation) -> bool {
+    let group = &observation.group;
+    observation.upgrade.as_ref().is_some_and(|it| it.fence.is_some())
+        && !group.secondary_connections.serve_any_client(group.data_replicas())
 }
 
 /// Whether a trigger keeps writers out at this moment.
@@ -91,6 +100,13 @@ fn kept() -> Fence {
     Fence { state: FenceState::Kept, until: 0, allowed }
 }
 
+/// Ends the client sessions on a replica that is promoted behind an upgrade's fence. The trigger let
+/// them in while it was a secondary.
+pub fn end_former_readers(observation: &Observation, primary: &ReplicaName) -> Option<Step> {
+    let is_of_upgrade = observation.upgrade.is_some() || outlived(observation);
+    (is_of_upgrade && is_closed(observation)).then(|| Step::EndWriters { replica: primary.clone() })
+}
+
 /// Ends the client sessions on a former primary, which would only get read-only errors. While the
 /// fence is closed, clients are meant to read on secondaries, and their sessions end when it is
 /// lifted.
@@ -134,7 +150,8 @@ pub fn in_words(observation: &Observation) -> Option<String> {
         }
         fence => format!("until {} at the latest", utc(fence.until)),
     };
-    Some(format!("RollingUpgrade {} keeps the group read-only {until}", upgrade.name))
+    let state = if is_down_for_upgrade(observation) { "closed" } else { "read-only" };
+    Some(format!("RollingUpgrade {} keeps the group {state} {until}", upgrade.name))
 }
 
 /// The fence that should exist now. `None`: there should be none.

@@ -41,6 +41,14 @@ pub fn joins(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         {
             steps.push(seeding(view, name, true));
         }
+        if changes
+            && replica.mode.holds_data()
+            && !member.seeded_by_hand
+            && view.observation.is_restored_by_upgrade()
+        {
+            steps.push(seeding(view, name, false));
+            continue;
+        }
         if facts.group.is_some() || !setup::ready(view.observation, name) {
             continue;
         }

@@ -358,6 +358,11 @@ pub struct Request {
 pub const MAX_EPOCH_JUMP: u64 = 10_000;
 
 impl Observation {
+    /// Whether this is a stage whose copies come from production's backups, before the switch.
+    pub fn is_restored_by_upgrade(&self) -> bool {
+        !self.upgrade_gone && self.upgrade.as_ref().is_some_and(|it| it.restores && !it.switched)
+    }
+
     /// An observation of a group of which nothing is known but its spec.
     pub fn new(group: Group) -> Self {
         Self {

@@ -499,6 +499,10 @@ reasons! {
         "A container beside SQL Server is not ready, and so its pod is not.",
         "Does not fail over. An update stops at the first such pod.",
         "Check the named container, and correct `spec.pod.sidecars`.";
+    SingleReplica: Warning [NoAlert],
+        "The group has one replica, and so no second copy.",
+        "Opens it after each restart. Never replaces lost databases by empty ones.",
+        "For production, set `spec.synchronous.replicas` to 3.";
     TwoSynchronousReplicas: Warning [],
         "Two synchronous replicas without a configuration-only one.",
         "Fails over automatically only with commit quorum 1.",

@@ -33,25 +33,33 @@ super::reasons! {
         "Waits for it to end.",
         "Wait, or delete the other `RollingUpgrade`.";
     Linking: Note [],
-        "Certificates, logins and the distributed AG are being set up.",
+        "Certificates, logins and the transport are being set up.",
         "Production serves as before.";
     Seeding: Note [],
-        "Production's databases are seeding to the stage.",
+        "Production's databases are being seeded or restored to the stage.",
         "Waits; production serves as before.",
         "Wait. Large databases take time.";
     SeedingFailed: Warning [],
         "Seeding a database to the stage has failed.",
         "Repeats it after a minute, then with pauses of up to an hour; production serves as before.",
         "Check the error log and the free space of the stage's primary.";
+    TransferFailed: Warning [Announced],
+        "The Job that restores production's backups on the stage fails, or does not run.",
+        "Keeps trying while production serves. Behind the fence, makes production writable again.",
+        "Correct the named error. The Job's log has more.";
+    CopiesRefused: Warning [],
+        "SQL Server refuses to recover a restored copy, or to take it into the stage's group.",
+        "Makes production writable again. Takes no backup and seeds nothing meanwhile.",
+        "Report the error. Where a distributed AG can work, set `spec.transport` to \
+         `DistributedGroup`.";
     LogHeldBack: Warning [],
         "Log retained for the stage used 85 % of the room that production's log has.",
         "Drops the distributed AG before the log volume fills; production serves as before.",
         "Find out why the stage is slow or down, or give the log more room. Then change \
          `spec.retry`.";
     Rehearsing: Note [],
-        "The script is being tested on a stage secondary.",
-        "Removes that replica's copies from the group, runs the script and queries there, then \
-         reseeds it.",
+        "The script is being tested on the stage.",
+        "Opens a copy there, runs the script and queries, and then replaces that copy.",
         "Wait. The Job's log shows progress. If SQL Server keeps refusing a step, remove \
          `spec.rehearsal`.";
     Rehearsed: Note [Announced],
@@ -97,14 +105,14 @@ super::reasons! {
          starts it later.",
         "Fix the reported error. Changes to `spec.script` apply at once.";
     Fencing: Note [],
-        "Production is being fenced; clients are routed to its readable secondaries.",
+        "Production is being fenced; clients are routed to its readable secondaries, if it has any.",
         "Waits for open transactions, then ends remaining sessions.";
     Synchronizing: Note [],
         "The stage is receiving the last of production's log, confirmed by a barrier in each \
          database.",
         "Waits until both are in sync.";
     Terminating: Note [],
-        "The distributed AG is being dropped and the stage promoted; production stays read-only.",
+        "The stage is being promoted, or its copies recovered; production stays read-only.",
         "Checks the state before each statement.";
     RunningScript: Note [],
         "The script runs on the stage.",

@@ -363,6 +363,7 @@ fn synchronization(
     };
     let message = match synchronized >= wanted && !good && view.primary().is_some() {
         true => "a specified database is not in the group".into(),
+        false if view.observation.group.replicas.len() == 1 => "there is no second copy".into(),
         false => format!(
             "{synchronized} of {wanted} synchronous secondaries have every database synchronized"
         ),
@@ -373,6 +374,9 @@ fn synchronization(
 /// Whether another replica would be promoted if the primary failed now.
 fn failover_ready(view: &View<'_>) -> (Reason, String) {
     let group = &view.observation.group;
+    if let Some(message) = warnings::single_replica(group) {
+        return (Reason::SingleReplica, message);
+    }
     if group.paused {
         return (Reason::Paused, "spec.paused is true".into());
     }

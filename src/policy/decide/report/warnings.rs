@@ -15,7 +15,7 @@ use crate::{
         rollout::{configuration, sidecars},
         twin,
     },
-    model::{LoginName, group::AGENT_NEEDS_SHORT_NAME, name::MAX_SERVER_NAME_LENGTH},
+    model::{Group, LoginName, group::AGENT_NEEDS_SHORT_NAME, name::MAX_SERVER_NAME_LENGTH},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,6 +28,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     let mut warnings = Vec::new();
     let mut warn =
         |reason, message: Option<String>| warnings.extend(message.map(|message| (reason, message)));
+    warn(Reason::SingleReplica, single_replica(group));
     let votes = group.voters().count();
     if group.synchronous() == 2 && votes == 2 {
         let exception = match group.is_basic() {
@@ -113,6 +114,12 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     }
     warnings.extend(growth::warnings(view.observation));
     warnings
+}
+
+pub fn single_replica(group: &Group) -> Option<String> {
+    let message = "the group has no second copy, and after a restart it opens only while the \
+                   operator runs; for production, set spec.synchronous.replicas to 3";
+    (group.replicas.len() == 1).then(|| message.into())
 }
 
 /// A sentence about replicas with the same image and different versions of SQL Server.

@@ -165,7 +165,11 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
         return Continue(Addition::instead(Reason::Updating, restarts(&old)));
     }
     if !plan.is_empty() || view.observation.update.in_order_for < NEXT_RESTART_DELAY {
-        let does = if next == view.record.primary() { "switches over" } else { "restarts" };
+        let does = if next == view.record.primary() && !is_alone(view) {
+            "switches over"
+        } else {
+            "restarts"
+        };
         let why = format!(
             "{next} {does} next, once the group has been healthy for {} s",
             NEXT_RESTART_DELAY.as_secs()
@@ -175,7 +179,14 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     if let Some((reason, why)) = keeps_from_restarting(view, next) {
         return Continue(waits(reason, why));
     }
-    if next == view.record.primary() {
+    if is_alone(view) {
+        let supervised = group.update.mode == UpdateMode::Supervised;
+        let asks = supervised.then(|| "spec.update.mode is Supervised".into());
+        if let Some(why) = conversion(view).or_else(|| unknown_version(view, next)).or(asks) {
+            let how = format!("To continue, with downtime: {}", delete(view, next));
+            return Continue(waits(Reason::AwaitingRestart, format!("{why}. {how}")));
+        }
+    } else if next == view.record.primary() {
         return hand_over(view, next, waits);
     }
     if view.observation.update.crowded && !databases::waits_for_its_version(view, next) {
@@ -185,6 +196,11 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     let announce = Step::EmitEvent { reason: Reason::Updating, message: message.clone() };
     let steps = vec![Step::DeletePod(next.clone()), announce];
     Continue(Addition { steps, ..Addition::instead(Reason::Updating, message) })
+}
+
+/// Whether the group has one replica, whose clients have to wait for its restart in any case.
+fn is_alone(view: &View<'_>) -> bool {
+    view.observation.group.replicas.len() == 1
 }
 
 fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
@@ -422,6 +438,18 @@ fn hand_over(
 fn newer_major<'a>(view: &View<'a>) -> Option<&'a str> {
     let own = &view.primary_facts()?.server.version;
     image::version(view).filter(|version| major(version) > major(own))
+}
+
+/// Without a secondary that restarts first, only the check of the image can rule a conversion out.
+fn unknown_version(view: &View<'_>, only: &ReplicaName) -> Option<String> {
+    let image = &view.observation.group.pods.image;
+    let is_new = view.replica(only)?.pod.image.as_ref() != Some(image);
+    (is_new && image::version(view).is_none()).then(|| {
+        format!(
+            "the version in {image} is not known, and a newer major version would upgrade the only \
+             copy of the databases irreversibly: take a full backup first"
+        )
+    })
 }
 
 fn conversion(view: &View<'_>) -> Option<String> {

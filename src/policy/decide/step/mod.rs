@@ -221,8 +221,8 @@ pub enum Step {
     },
     /// Create or change the logon trigger of a stage.
     SetStageFence { replica: ReplicaName, fence: StageFence },
-    /// End the sessions of clients on the primary of a stage that was given up, or of a group that
-    /// hibernates.
+    /// End the sessions of clients on the primary of a stage that was given up, of a group that
+    /// hibernates, or of one that has failed over behind a fence.
     EndWriters { replica: ReplicaName },
     /// End all client sessions on a former primary, or on a secondary to which Service `-rw` led
     /// while a fence was closed, so that clients connect again through the Services.

@@ -24,7 +24,7 @@ checks! {
     GroupMissing: "Every named group exists.";
     GroupNotReady: "Every group is ready.";
     NotRecoverable: "If production has `spec.backup`, it is `Recoverable`, and the stage has \
-                     `spec.backup`, too.";
+                     `spec.backup`, too. Transport `LogBackups` needs it.";
     InstanceSilent: "Every data replica is reachable.";
     EndpointMissing: "Every endpoint's Service exists and has a selector.";
     EndpointsAlike: "The Services of the two versions select different pods.";
@@ -40,13 +40,18 @@ checks! {
     CertificateDiffers: "With `spec.traffic.database`, both certificates are valid for that name, \
         and production's CA vouches for the stage's.";
     ScriptWrong: "The script can be read and split into batches, or the Job template is valid.";
-    Edition: "Every instance has an edition with distributed availability groups.";
-    VersionDiffers: "The stage runs production's SQL Server version, as automatic seeding \
-                     requires.";
-    SecondariesUnreadable: "Production's secondaries and the `spec.geo` copies are readable \
-                            (`secondaryConnections: All`).";
-    NoSecondary: "Production has a secondary to read from.";
-    NothingToLend: "With `spec.rehearsal`, the stage has a secondary with data.";
+    Edition: "For a distributed availability group, every instance has an edition with that \
+        feature. With `LogBackups`, the stage has no lower edition than production.";
+    VersionDiffers: "The stage runs production's major version of SQL Server, or with `LogBackups` \
+        a newer one.";
+    SecondariesUnreadable: "For a distributed availability group, production's secondaries and the \
+        `spec.geo` copies are readable (`secondaryConnections: All`).";
+    NoSecondary: "For a distributed availability group, production has a secondary to read from.";
+    NothingToLend: "For a rehearsal over a distributed availability group, the stage has a \
+        secondary with data.";
+    SeveralRegions: "With `LogBackups`, neither group has a twin, and there is no `spec.geo`.";
+    OptionLostByRestore: "With `LogBackups`, no database has TRUSTWORTHY, DB_CHAINING or \
+        HONOR_BROKER_PRIORITY, which a restore turns off.";
     ReadOnlyForGood: "Production is not left read-only by an earlier upgrade.";
     NoDatabases: "Production's group has a database.";
     DatabaseUnknown: "The databases in `spec.script` and `spec.verify` exactly match names in \

@@ -6,7 +6,6 @@ use super::{
     Plan, Reason, Record, UpgradeObservation, UpgradeStep,
     give_up::{failed, lift_fence},
     observation::Participant,
-    preflight::databases,
     sessions,
     view::{FENCE_MARGIN_SECONDS, READ_ONLY_POLL_INTERVAL, UpgradeView, unfenced},
 };
@@ -127,7 +126,7 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
     // A fence that is about to open by itself does not count as closed.
     let closed = there.filter(|fence| fence.is_closed(now + FENCE_MARGIN_SECONDS));
     if let (Some(_), Some(closed)) = (stage.primary(), closed) {
-        if let Some(late) = list(unfenced(stage, closed, &databases(stage))) {
+        if let Some(late) = list(unfenced(stage, closed, &stage.group_databases())) {
             return Some(waits(&format!("waiting for the logon trigger on {late}")));
         }
         if let Some((message, kill)) = sessions::kill_writers(view, stage) {

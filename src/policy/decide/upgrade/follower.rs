@@ -7,6 +7,7 @@ use super::{
     differences, links,
     observation::{Participant, SlotFacts},
     preflight, prepare, traffic,
+    transport::link,
     view::READ_ONLY_POLL_INTERVAL,
 };
 use crate::{
@@ -286,7 +287,7 @@ pub fn behind(record: &Record, group: &Participant) -> Option<String> {
     let (forwarder, facts) = group.primary()?;
     let is_late = |name: &&DatabaseName| {
         !facts.copy(name).is_some_and(|copy| copy.follows())
-            || prepare::late_secondary(forwarder, facts, name).is_some()
+            || link::late_secondary(forwarder, facts, name).is_some()
     };
     record
         .inputs

@@ -2,25 +2,19 @@
 //! of it.
 
 use super::{
-    Action, Cutover, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeObservation,
-    UpgradeStep,
+    Action, Cutover, LinkProbe, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep,
     give_up::give_up,
-    links::{drops, resumes},
+    links::drops,
     record::{Barrier, ReadOnlyWindow, StageAccess},
     script,
     sessions::{foreign, kill},
-    stage_fence, twins,
-    view::{UpgradeView, at, sql, write_mark},
+    stage_fence, transport, twins,
+    view::{MIN_STABLE_RECONCILES, UpgradeView, at, write_mark},
 };
 use crate::{
     decide::{diagnose::list, distributed::ClientSession},
-    model::{DatabaseName, FenceState, Mode, ReplicaName, Role, stage_fence::StageState},
+    model::{DatabaseName, FenceState, ReplicaName, stage_fence::StageState},
 };
-use std::collections::BTreeMap;
-
-/// Number of reconciles in a row that have to observe the same (docs/design/upgrades.md, steps 6
-/// and 7).
-const MIN_STABLE_RECONCILES: u32 = 3;
 
 /// Whether the fence is closed on production's primary and no foreign session is left there.
 /// [`UpgradeObservation::quiesced_passes`] counts the reconciles in which this is so.
@@ -47,27 +41,9 @@ pub fn is_in_sync(observation: &UpgradeObservation) -> bool {
     is_quiesced(observation) && !databases.is_empty() && databases.iter().all(in_sync)
 }
 
-/// Closes the fence, and ends the sessions that could still write. The link becomes synchronous
-/// meanwhile.
+/// Closes the fence, and ends the sessions that could still write.
 pub fn fence(view: &UpgradeView<'_>) -> Plan {
-    drain(view).wave(make_synchronous(view))
-}
-
-/// One side is changed after the other, production first.
-fn make_synchronous(view: &UpgradeView<'_>) -> Option<Action> {
-    for group in [view.production, view.stage] {
-        let (primary, facts) = group.primary()?;
-        let link = facts.links.get(&view.link())?;
-        if !link.has_mode(Mode::Synchronous) {
-            let members = link.members.keys().cloned().collect();
-            return Some(sql(
-                group,
-                primary,
-                LinkStep::SetLinkMode { link: view.link(), members, mode: Mode::Synchronous },
-            ));
-        }
-    }
-    None
+    drain(view).wave(transport::of(view.record).while_draining(view))
 }
 
 fn drain(view: &UpgradeView<'_>) -> Plan {
@@ -79,10 +55,11 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
         return view.unreachable("production's primary is unreachable");
     };
     let unfenced = view.without_fence(FenceState::On);
-    if !unfenced.is_empty() || !view.production.readers {
+    let has_readers = view.production.serves_reads_when_fenced();
+    if !unfenced.is_empty() || has_readers && !view.production.readers {
         let message = format!(
-            "waiting until -rw routes to readable secondaries and every replica has the logon \
-             trigger (missing on: {})",
+            "waiting until {}every replica has the logon trigger (missing on: {})",
+            if has_readers { "-rw routes to readable secondaries and " } else { "" },
             list(unfenced).unwrap_or_else(|| "none".into())
         );
         return view.wait(Reason::Fencing, message);
@@ -114,52 +91,27 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
     view.wait(Reason::Fencing, message).wave(kill)
 }
 
-/// Makes the link commit synchronously, writes the barrier into every database, and waits until
-/// both sides are in sync.
+/// Writes the barrier into every database, and waits until the stage has it.
 pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
-    let (Some((_, on_production)), Some((_, on_stage))) =
-        (view.production.primary(), view.stage.primary())
-    else {
+    if let Some(plan) = transport::of(view.record).lost_stage(view) {
+        return plan;
+    }
+    if view.production.primary().is_none() || view.stage.primary().is_none() {
         return view.unreachable("the production or stage primary is unreachable");
-    };
+    }
     if !is_quiesced(view.observation) {
         let message = "fencing again after a failover or a new session";
         return view.next(UpgradeStep::ReadOnly, Reason::Fencing, message);
     }
-    if !on_production.links.contains_key(&view.link()) || !on_stage.links.contains_key(&view.link())
-    {
-        return give_up(
-            view,
-            Reason::StageLost,
-            "the distributed AG is missing on one side".into(),
-        );
-    }
-    let steps: Vec<_> = make_synchronous(view)
-        .into_iter()
-        .chain(twins::marks(view, view.production, Mark::Barrier))
-        .collect();
-    let databases = view.databases();
-    if !steps.is_empty() {
-        return view
-            .wait(Reason::Synchronizing, "enabling synchronous commit and writing the barrier")
-            .wave(steps);
-    }
-    if view.observation.in_sync_passes < MIN_STABLE_RECONCILES {
-        let behind = databases.iter().filter(|name| !on_production.is_in_sync(&view.link(), name));
-        let behind = list(behind).unwrap_or_else(|| "none".into());
-        return view
-            .wait(Reason::Synchronizing, format!("databases still behind on the stage: {behind}"));
-    }
+    let last_commits = match transport::of(view.record).synchronize(view) {
+        Ok(ends) => ends,
+        Err(plan) => return plan,
+    };
     if let Some(waits) = twins::lacks(view, Mark::Barrier) {
         return view.wait(Reason::Synchronizing, waits);
     }
     if let Some(waits) = stage_fence::lacks(view, StageState::Closed) {
         return view.wait(Reason::Synchronizing, waits);
-    }
-    let last = |name: &DatabaseName| Some((name.clone(), on_production.last_commit(name)?));
-    let last_commits: BTreeMap<_, _> = databases.iter().filter_map(last).collect();
-    if last_commits.len() < databases.len() {
-        return view.wait(Reason::Synchronizing, "waiting to read production's last commits");
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
     let record = Record {
@@ -175,51 +127,17 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
     .wave(drops(view.production, &view.link()))
 }
 
-/// Drops the link on production, promotes the stage, and checks that it shows the barrier. Every
-/// pass concludes from the state of both sides what to do next.
-pub fn terminate(view: &UpgradeView<'_>) -> Plan {
+/// Opens the stage's databases, and checks that they show the barrier. Every pass concludes from the
+/// state of both sides what to do next.
+pub fn terminate(view: &UpgradeView<'_>, barrier: &Barrier) -> Plan {
+    let transport = transport::of(view.record);
+    if let Some(plan) = transport.lost_stage(view).or_else(|| transport.open(view, barrier)) {
+        return plan;
+    }
+    let Some((forwarder, on_stage)) = view.stage.primary() else {
+        return view.unreachable("the stage's primary is unreachable");
+    };
     let link = view.link();
-    let cuts = drops(view.production, &link);
-    let dropping = || {
-        view.wait(Reason::Terminating, "dropping the distributed AG on production")
-            .wave(cuts.clone())
-    };
-    let (Some((_, on_production)), Some((forwarder, on_stage))) =
-        (view.production.primary(), view.stage.primary())
-    else {
-        return view.unreachable("the production or stage primary is unreachable").wave(cuts);
-    };
-    match on_stage.links.get(&link).map(|link| link.role) {
-        _ if on_production.links.contains_key(&link) => return dropping(),
-        Some(role) if role != Role::Primary => {
-            let step =
-                sql(view.stage, forwarder, LinkStep::Promote { link, unless_connected: true });
-            let promoting = view.wait(Reason::Terminating, format!("promoting {forwarder}"));
-            return promoting.wave(cuts).wave([step]);
-        }
-        _ if !cuts.is_empty() => return dropping(),
-        Some(_) => {}
-        None if writable(view, on_stage) => {}
-        None => {
-            let message = format!(
-                "{forwarder} lost the distributed AG before promotion: its databases cannot be \
-                 opened"
-            );
-            return give_up(view, Reason::StageLost, message);
-        }
-    }
-    if !writable(view, on_stage) {
-        return view.wait(
-            Reason::Terminating,
-            format!("waiting for the databases of {forwarder} to open"),
-        );
-    }
-    // A commit quorum keeps the promoted databases closed (error 988) until the secondaries of the
-    // stage follow.
-    let is_closed = view.databases().iter().any(|name| on_stage.marks(name).is_none());
-    if is_closed && !resumes(view.stage).is_empty() {
-        return view.wait(Reason::Terminating, "resuming the stage's secondaries");
-    }
     let cuts = drops(view.stage, &link);
     let marks = match stage_marks(view, forwarder, on_stage) {
         Ok(marks) => marks,
@@ -234,12 +152,6 @@ pub fn terminate(view: &UpgradeView<'_>) -> Plan {
         .record(view.record_in(UpgradeStep::RunningScript))
         .wave(script::admit_waiting(view))
         .recheck_now()
-}
-
-fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
-    view.databases()
-        .iter()
-        .all(|name| on_stage.databases.get(name).is_some_and(|database| database.writable))
 }
 
 /// The writes that mark the promoted databases as a stage. Errors: the plan for a database that

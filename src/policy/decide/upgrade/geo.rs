@@ -12,6 +12,7 @@ use super::{
     links, logins,
     observation::{GeoFacts, Participant, SlotFacts},
     preflight, prepare, retry,
+    transport::{link, requirements},
     view::UpgradeView,
 };
 use crate::{
@@ -130,7 +131,7 @@ impl<'a> GeoPair<'a> {
         }
         let mut problems = preflight::slot_problems(self.copy, field, namespace);
         let Some(copy) = &self.copy.found else { return problems };
-        problems.extend(preflight::edition_problems(copy));
+        problems.extend(requirements::edition_problems(copy));
         for group in self.source.into_iter().chain([copy]).filter(|group| group.twin.is_some()) {
             problems.push(Check::GeoWithTwin.says(format_args!(
                 "{field}: {} has a twin; apply a RollingUpgrade without spec.geo on each side",
@@ -156,6 +157,7 @@ impl<'a> GeoPair<'a> {
         } else if let Some(production) =
             self.observation.production.found.as_ref().filter(|_| is_known && !is_linked)
         {
+            problems.extend(requirements::other_version(production, copy, field));
             problems.extend(preflight::copy_problems(production, copy, field));
         }
         problems
@@ -227,12 +229,12 @@ impl<'a> GeoPair<'a> {
         {
             return vec![];
         }
-        let trusts = prepare::trusts(source, copy);
+        let trusts = link::trusts(source, copy);
         if !trusts.is_empty() {
             return trusts;
         }
-        let is_due = self.slot == Slot::Production || prepare::behind(view).is_none();
-        prepare::make(source, copy, &self.own_link).filter(|_| is_due).into_iter().collect()
+        let is_due = self.slot == Slot::Production || link::behind(view).is_none();
+        link::make(source, copy, &self.own_link).filter(|_| is_due).into_iter().collect()
     }
 }
 

@@ -6,7 +6,8 @@
 //! | `preflight.rs`, `check.rs`, `dry_run.rs` | Preflight: nothing is changed |
 //! | `differences.rs` | until the fence closes: what production has, and the stage lacks |
 //! | `prepare.rs` | PreparingStage to ReadyForUpgrade: production serves as before |
-//! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on one replica of the stage; what is recorded of it |
+//! | `transport/` | how the databases get to the stage: over a link, or by log backups |
+//! | `rehearse.rs`, `rehearsal.rs` | Rehearsing: the script is tried on the stage; what is recorded of it |
 //! | `freeze.rs` | ReadOnly, Synchronizing, Terminating: production is read-only |
 //! | `script.rs` | RunningScript, and the early start of its pod |
 //! | `stage_fence.rs`, `stage_writes.rs` | who may write on the stage before the switch; what a rollback leaves there |
@@ -52,6 +53,7 @@ mod stage_fence;
 mod stage_writes;
 mod superseded;
 mod traffic;
+pub mod transport;
 mod twins;
 mod view;
 
@@ -185,7 +187,7 @@ fn plan(observation: &UpgradeObservation) -> Plan {
 }
 
 /// What the stage needs beside the plan of every step, also after a rollback: its fence, the copies
-/// that the promotion has suspended, and renewed certificates.
+/// that the promotion has suspended, and the work of the transport.
 fn upkeep(view: &UpgradeView<'_>, plan: &Plan) -> Vec<Action> {
     let record = view.record;
     let is_ours = view.stage_claim().is_some();
@@ -193,20 +195,20 @@ fn upkeep(view: &UpgradeView<'_>, plan: &Plan) -> Vec<Action> {
     let resumes = if is_ours && is_promoted { links::resumes(view.stage) } else { vec![] };
     let has_claim = plan.steps().any(|step| matches!(step, Action::Claim(Slot::Stage, _)));
     let fence = if has_claim { vec![] } else { stage_fence::upkeep(view) };
-    [fence, resumes, prepare::renewed_trusts(view)].concat()
+    [fence, resumes, transport::of(record).upkeep(view, plan)].concat()
 }
 
 fn step(view: &UpgradeView<'_>) -> Plan {
     use UpgradeStep::*;
     match (view.record.step, &view.record.cutover) {
-        (Preflight | PreparingStage, Cutover::Pending) => prepare::link(view),
+        (Preflight | PreparingStage, Cutover::Pending) => prepare::connect(view),
         (Seeding, Cutover::Pending) => prepare::seed(view),
         (Rehearsing, Cutover::Pending) => rehearse::rehearse(view),
         (EndpointsOffline, Cutover::Pending) => prepare::endpoints(view),
         (ReadyForUpgrade, Cutover::Pending) => prepare::ready(view),
         (ReadOnly, Cutover::ReadOnly(_)) => freeze::fence(view),
         (Synchronizing, Cutover::ReadOnly(window)) => freeze::synchronize(view, *window),
-        (Terminating, Cutover::Terminated(..)) => freeze::terminate(view),
+        (Terminating, Cutover::Terminated(_, barrier)) => freeze::terminate(view, barrier),
         (RunningScript, Cutover::Terminated(..)) => script::run(view),
         (Verifying, Cutover::Terminated(..)) => release::verify(view),
         (Switching, Cutover::Terminated(window, barrier)) => {

@@ -4,11 +4,12 @@ use super::Record;
 use crate::{
     decide::{
         distributed::{LinkProbe, link_name},
-        observation::upgrade::Progress,
+        observation::{Failing, JobFacts, Reported, upgrade::Progress},
     },
     model::{
         ActiveUpgrade, DatabaseName, GroupName, GroupRole, LoginName, Mode, ReplicaName,
         SecondaryConnections, Slot,
+        backup::Store,
         group::StageOf,
         managed::ManagedSpec,
         upgrade::{DesiredUpgrade, ScriptStatus},
@@ -63,6 +64,9 @@ pub struct UpgradeObservation {
     /// Whether that Job has another image of Quorate than a new one would get.
     #[serde(default)]
     pub job_has_other_image: bool,
+    /// Only with the transport `LogBackups`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transfer: Option<TransferFacts>,
     /// How long this operator process has seen this step with this state of the Job.
     #[serde(default)]
     pub lasting: Duration,
@@ -80,6 +84,20 @@ pub struct UpgradeObservation {
     /// both sides and with the barrier in it.
     #[serde(rename = "level")]
     pub in_sync_passes: u32,
+}
+
+/// What is known of the Job that restores production's backups on the stage, and of its copies.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TransferFacts {
+    /// `None`: there is no Job. The error says why it could not be read.
+    pub job: Result<Option<JobFacts>, String>,
+    /// The reports on each replica of the stage that has answered.
+    pub reports: BTreeMap<ReplicaName, BTreeMap<DatabaseName, Reported>>,
+    /// The steps for the Job and the copies that have failed at each attempt.
+    pub failing: Vec<Failing>,
+    /// For how long the stage has been down ([`Participant::why_down`]).
+    #[serde(default)]
+    pub stage_down_for: Duration,
 }
 
 /// The copies of production and of the stage. A group that does not admit the upgrade counts as not
@@ -160,6 +178,9 @@ pub struct ObjectSummary {
     /// The connection Secrets of `spec.logins`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub connection_secrets: BTreeMap<LoginName, String>,
+    /// The store of `spec.backup`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store: Option<Store>,
     /// `status.backup.continuesPredecessor`
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub continues_predecessor: bool,
@@ -444,6 +465,28 @@ impl Participant {
         self.twin.as_ref().is_none_or(|twin| twin.leads)
     }
 
+    /// The databases of its group, as its primary has them.
+    pub fn group_databases(&self) -> BTreeSet<DatabaseName> {
+        let all = self.primary_facts().into_iter().flat_map(|facts| &facts.databases);
+        all.filter(|(_, facts)| facts.group.as_ref() == Some(&self.name))
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
+    /// Why copies could not join its group at this moment.
+    pub fn why_down(&self) -> Option<String> {
+        if let Some(silent) = crate::decide::diagnose::list(self.silent()) {
+            return Some(format!("cannot reach {silent}"));
+        }
+        let Some((primary, facts)) = self.primary() else {
+            return Some(format!("{} has no primary", self.name));
+        };
+        let mut others =
+            facts.members().filter(|(name, it)| *name != primary && it.mode.holds_data());
+        let (name, _) = others.find(|(_, member)| !member.connected)?;
+        Some(format!("{name} is not connected to {primary}"))
+    }
+
     /// The replica that reports to be the primary of its group. `None`: no replica does, or more
     /// than one.
     pub fn primary(&self) -> Option<(&ReplicaName, &LinkProbe)> {
@@ -465,6 +508,11 @@ impl Participant {
     /// Replicas that hold data.
     pub fn with_data(&self) -> impl Iterator<Item = &ReplicaName> {
         self.replicas.iter().filter(|(_, mode)| mode.holds_data()).map(|(name, _)| name)
+    }
+
+    /// Whether the clients of `-rw` can still read while it is fenced.
+    pub fn serves_reads_when_fenced(&self) -> bool {
+        self.secondary_connections.serve_any_client(self.with_data().count())
     }
 
     /// Replicas that hold data and answer, with their facts.

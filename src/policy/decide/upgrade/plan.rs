@@ -6,7 +6,7 @@ use crate::{
         lane::{Needs, PlanStep},
         plan,
     },
-    model::{ActiveUpgrade, ReplicaName, Slot, upgrade::ScriptOrder},
+    model::{ActiveUpgrade, ReplicaName, Slot, transfer::Transfer, upgrade::ScriptOrder},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -82,6 +82,9 @@ pub enum Action {
         until: i64,
     },
     ForgetWatchdog,
+    /// Create the Job that restores production's backups on the stage.
+    StartTransfer(Transfer),
+    ForgetTransfer,
     /// Publish a Kubernetes event.
     EmitEvent(Reason, String),
 }
@@ -104,6 +107,7 @@ impl PlanStep for Action {
             | Self::ForgetRehearsal
             | Self::StartWatchdog { .. }
             | Self::ForgetWatchdog => ("Jobs".into(), Needs::Chain),
+            Self::StartTransfer(_) | Self::ForgetTransfer => ("transfer".into(), Needs::Record),
             Self::EmitEvent(..) => return None,
         })
     }
@@ -140,6 +144,8 @@ impl Action {
             Self::ForgetScript => "deleting the script Job",
             Self::StartWatchdog { .. } => "creating the watchdog Job",
             Self::ForgetWatchdog => "deleting the watchdog Job",
+            Self::StartTransfer(_) => "creating the transfer Job",
+            Self::ForgetTransfer => "deleting the transfer Job",
             Self::ForgetRehearsal => "deleting the rehearsal Job",
             Self::EmitEvent(..) => "emitting an event",
         };

@@ -3,28 +3,28 @@
 use super::{
     Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation, differences,
     observation::{Participant, ScriptFacts, SlotFacts},
-    traffic, twins,
+    traffic,
+    transport::{self, Transport},
+    twins,
     view::UpgradeView,
 };
 use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
     model::{
-        DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, SecondaryConnections,
-        name::is_same, upgrade::FenceFacts, version::major,
+        DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, name::is_same,
+        upgrade::FenceFacts,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// `EngineEdition` of the editions that have distributed availability groups: Enterprise, Developer
-/// and Evaluation (SQL Server docs, "Distributed availability groups").
-const ENTERPRISE_ENGINE_EDITION: i64 = 3;
-
 /// Reports what is missing. If nothing is, records the inputs of the attempt and begins it.
 pub fn preflight(observation: &UpgradeObservation, attempt: u32) -> Plan {
+    let transport = transport::by_kind(transport::choose(observation));
+    let observation = &*transport.without_kept_copies(observation);
     if let Some(busy) = busy(observation).filter(|_| !is_applied_again(observation)) {
         return Plan::new(Reason::GroupBusy, busy);
     }
-    let problems = problems(observation);
+    let problems = problems(observation, transport);
     if !problems.is_empty() {
         // No wait removes a database from the stage, and it may be why the stage is not ready.
         let is_occupied = observation.stage.found.as_ref().is_some_and(has_databases);
@@ -42,26 +42,30 @@ pub fn preflight(observation: &UpgradeObservation, attempt: u32) -> Plan {
         stale_discard,
         ..Record::first(attempt, inputs(observation), observation.at)
     };
-    Plan::write(
-        record,
-        Reason::Linking,
-        format!("every check passed{}", other_time_zone(observation)),
-    )
+    Plan::write(record, Reason::Linking, format!("every check passed{}", remarks(observation)))
 }
 
 /// What an attempt would use that begins now.
 pub fn inputs(observation: &UpgradeObservation) -> Inputs {
     let uid =
         |slot: &SlotFacts| slot.found.as_ref().map(|group| group.uid.clone()).unwrap_or_default();
+    let transport = transport::choose(observation);
     Inputs {
         production: uid(&observation.production),
         stage: uid(&observation.stage),
-        databases: observation.production.found.as_ref().map(databases).unwrap_or_default(),
+        databases: observation
+            .production
+            .found
+            .as_ref()
+            .map(Participant::group_databases)
+            .unwrap_or_default(),
         script: if let ScriptFacts::Ready(hash) = &observation.script {
             hash.clone()
         } else {
             String::new()
         },
+        transport,
+        converts: transport::by_kind(transport).converts(observation).unwrap_or_default(),
         desired: observation.desired.clone(),
     }
 }
@@ -87,14 +91,6 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
     } else {
         Reason::AwaitingGroups
     }
-}
-
-/// Databases of production's group.
-pub fn databases(production: &Participant) -> BTreeSet<DatabaseName> {
-    let all = production.primary_facts().into_iter().flat_map(|facts| &facts.databases);
-    all.filter(|(_, facts)| facts.group.as_ref() == Some(&production.name))
-        .map(|(name, _)| name.clone())
-        .collect()
 }
 
 /// Whether an earlier upgrade of this name has retired production. Its claim stays there for good.
@@ -125,20 +121,19 @@ pub fn busy(observation: &UpgradeObservation) -> Option<String> {
 }
 
 /// Every problem that keeps the upgrade from beginning, each with its remedy.
-fn problems(observation: &UpgradeObservation) -> Vec<String> {
+fn problems(observation: &UpgradeObservation, transport: &dyn Transport) -> Vec<String> {
     let mut problems = local_problems(observation);
     if let Some(production) = &observation.production.found {
-        problems.extend(
-            edition_problems(production).into_iter().chain(production_problems(production)),
-        );
-        if let Some(stage) = &observation.stage.found {
-            problems.extend(edition_problems(stage));
+        let stage = observation.stage.found.as_ref();
+        problems.extend(transport.problems(observation, production, stage));
+        problems.extend(production_problems(production));
+        if let Some(stage) = stage {
             problems.extend(copy_problems(production, stage, "spec.stage"));
             problems.extend(differences::of_specs(observation, production, stage));
         }
     }
     problems.extend(twins::problem(observation));
-    problems.extend(script_problems(observation));
+    problems.extend(script_problems(observation, transport));
     problems
 }
 
@@ -173,16 +168,10 @@ pub fn local_problems(observation: &UpgradeObservation) -> Vec<String> {
 }
 
 /// The problems that a correction after a rehearsal can bring in, too.
-pub fn script_problems(observation: &UpgradeObservation) -> Vec<String> {
+pub fn script_problems(observation: &UpgradeObservation, transport: &dyn Transport) -> Vec<String> {
     let stage =
         observation.stage.found.as_ref().filter(|_| observation.desired.rehearsal.is_some());
-    let alone = stage.filter(|stage| stage.with_data().count() < 2).map(|stage| {
-        Check::NothingToLend.says(format_args!(
-            "spec.rehearsal: {} has no secondary to rehearse on; add one before the upgrade \
-             begins, or remove spec.rehearsal",
-            stage.name
-        ))
-    });
+    let alone = stage.and_then(|stage| transport.rehearsal_problem(stage));
     unknown_databases(observation).into_iter().chain(alone).collect()
 }
 
@@ -190,7 +179,7 @@ pub fn script_problems(observation: &UpgradeObservation) -> Vec<String> {
 /// check, the upgrade would only fail once production is read-only.
 fn unknown_databases(observation: &UpgradeObservation) -> Vec<String> {
     let Some(production) = &observation.production.found else { return vec![] };
-    let there = databases(production);
+    let there = production.group_databases();
     let Some(list) = list(&there) else { return vec![] };
     let script = observation
         .desired
@@ -248,11 +237,6 @@ pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<Stri
 pub fn production_problems(group: &Participant) -> Vec<String> {
     let subject = format!("spec.production.availabilityGroup: {}", group.name);
     let mut problems = Vec::new();
-    if group.secondary_connections != SecondaryConnections::All {
-        problems.push(Check::SecondariesUnreadable.says(format_args!(
-            "{subject} could not serve reads while read-only; set its secondaryConnections to All"
-        )));
-    }
     let mut fences = group.upgrade.iter().flat_map(|upgrade| &upgrade.fence);
     let trigger = group.primary_facts().and_then(|facts| facts.fence.as_ref());
     if fences.any(|fence| fence.state == FenceState::Kept)
@@ -266,12 +250,6 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
     if let Some(Err(why)) = &group.recoverable {
         problems
             .push(Check::NotRecoverable.says(format_args!("{subject} is not recoverable: {why}")));
-    }
-    if group.with_data().count() < 2 {
-        problems.push(
-            Check::NoSecondary
-                .says(format_args!("{subject} has no secondary to read from; add one")),
-        );
     }
     let Some((primary, facts)) = group.primary() else { return problems };
     for (name, database) in &facts.databases {
@@ -287,7 +265,7 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
             )));
         }
     }
-    if databases(group).is_empty() {
+    if group.group_databases().is_empty() {
         problems.push(Check::NoDatabases.says(format_args!("{subject} has no databases; add one")));
     }
     problems
@@ -297,7 +275,8 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
 pub fn repeated(view: &UpgradeView<'_>) -> Vec<String> {
     let mut problems = production_problems(view.production);
     problems.extend(unlisted_databases(view.production, view.stage, "spec.stage"));
-    problems.extend(other_version(view.production, view.stage, "spec.stage"));
+    let transport = transport::of(view.record);
+    problems.extend(transport.problems(view.observation, view.production, Some(view.stage)));
     problems.extend(differences::of_specs(view.observation, view.production, view.stage));
     problems.extend(differences::missing_jobs(view));
     problems
@@ -323,7 +302,6 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
         )));
         return problems;
     }
-    problems.extend(other_version(production, copy, field));
     problems.extend(other_logins(production, copy));
     let bytes = production.primary_facts().map_or(0, LinkProbe::data_bytes);
     if let Some(why) = copy.answering().find_map(|(_, facts)| facts.lacks_room_for(bytes)) {
@@ -360,39 +338,13 @@ pub fn unlisted_databases(
     let is_listed = |name: &DatabaseName| {
         copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
     };
-    let unlisted = list(databases(production).iter().filter(|name| !is_listed(name)));
+    let unlisted = list(production.group_databases().iter().filter(|name| !is_listed(name)));
     let unlisted = unlisted.filter(|_| copy.databases > 0)?;
     Some(Check::DatabasesInSpec.says(format_args!(
         "{field}.availabilityGroup: {} would not restore {unlisted} after a disaster; add that to \
          its spec.databases",
         copy.name
     )))
-}
-
-pub fn other_version(production: &Participant, copy: &Participant, field: &str) -> Option<String> {
-    let old = major(&production.primary_facts()?.server.version)?;
-    let new = major(&copy.primary_facts()?.server.version)?;
-    (old != new).then(|| {
-        Check::VersionDiffers.says(format_args!(
-            "{field}.availabilityGroup: {} runs version {new} and production {old}; automatic \
-             seeding needs the same (error 946); set the same image",
-            copy.name
-        ))
-    })
-}
-
-pub fn edition_problems(group: &Participant) -> Vec<String> {
-    let other = group
-        .answering()
-        .filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE_ENGINE_EDITION);
-    let sentence = |(name, facts): (&ReplicaName, &LinkProbe)| {
-        let edition = &facts.server.edition;
-        Check::Edition.says(format_args!(
-            "{name} runs {edition}, which has no distributed availability groups; use Enterprise \
-             or Developer"
-        ))
-    };
-    other.map(sentence).collect()
 }
 
 /// Logins that exist on a copy with another SID than on production. They cannot be carried over,
@@ -415,8 +367,21 @@ fn other_logins(production: &Participant, copy: &Participant) -> Vec<String> {
     other.map(sentence).collect()
 }
 
-/// The end of a message. Empty if both groups are in one time zone.
-pub fn other_time_zone(observation: &UpgradeObservation) -> String {
+/// The end of a message, with what a person should know before the upgrade starts.
+pub fn remarks(observation: &UpgradeObservation) -> String {
+    let production = observation.production.found.as_ref();
+    let downtime = match production.filter(|it| !it.serves_reads_when_fenced()) {
+        Some(group) => format!(
+            "; this is downtime: {} has no secondary that admits every client, so reads stop, too",
+            group.name
+        ),
+        None => String::new(),
+    };
+    downtime + &other_time_zone(observation)
+}
+
+/// Empty if both groups are in one time zone.
+fn other_time_zone(observation: &UpgradeObservation) -> String {
     let zones: Vec<_> = observation.groups().map(|it| &it.objects.time_zone).collect();
     match zones.as_slice() {
         [old, new] if old != new => format!(

@@ -2,32 +2,29 @@
 //! before.
 
 use super::{
-    Action, Cutover, Inputs, LinkProbe, LinkStep, Plan, Reason, Record, UpgradeStep,
+    Action, Cutover, Inputs, Plan, Reason, Record, UpgradeStep,
     give_up::give_up,
     logins,
     observation::{Participant, ScriptFacts, ScriptJobState, SlotFacts},
-    preflight::{self, databases, script_problems},
+    preflight::{self, script_problems},
     record::ReadOnlyWindow,
     rehearsal::RehearsalNeed,
-    script, sessions, stage_fence, traffic, twins,
-    view::{READ_ONLY_POLL_INTERVAL, UpgradeView, at, sql},
+    script, sessions, stage_fence, traffic, transport, twins,
+    view::{READ_ONLY_POLL_INTERVAL, UpgradeView},
 };
 use crate::{
     decide::{
         diagnose::{list, utc},
-        distributed::{CopyFacts, Seeding, side},
         pause,
     },
     model::{
-        DatabaseName, FenceState, GroupName, ReplicaName, Slot, log_space::MAX_LOG_SPACE_PERCENT,
-        pause::PauseDelay, stage_fence::StageState, upgrade::Approval,
+        FenceState, Slot, log_space::MAX_LOG_SPACE_PERCENT, pause::PauseDelay,
+        stage_fence::StageState, upgrade::Approval,
     },
 };
 
-/// Exchanges certificates and creates the link.
-pub fn link(view: &UpgradeView<'_>) -> Plan {
-    let production = view.production;
-    let stage = view.stage;
+/// Enrolls both groups, and connects them.
+pub fn connect(view: &UpgradeView<'_>) -> Plan {
     let waits = |message: &str| view.wait(Reason::Linking, message);
     let claims = claims(view);
     if !claims.is_empty() {
@@ -35,53 +32,16 @@ pub fn link(view: &UpgradeView<'_>) -> Plan {
             .wave(claims)
             .recheck(READ_ONLY_POLL_INTERVAL);
     }
-    let (Some(own), Some(_)) = (production.primary_facts(), stage.primary()) else {
+    if view.production.primary().is_none() || view.stage.primary().is_none() {
         return view.unreachable("the production or stage primary is unreachable");
-    };
-    let trusts = trusts(production, stage);
-    if !trusts.is_empty() {
-        return waits("exchanging certificates between the groups")
-            .wave(trusts)
-            .recheck(READ_ONLY_POLL_INTERVAL);
     }
-    let link = view.link();
-    if let Some(step) = make(production, stage, &link) {
-        return waits("copying logins and creating the distributed AG")
-            .wave([step])
-            .recheck(READ_ONLY_POLL_INTERVAL);
-    }
-    let connected = own
-        .links
-        .get(&link)
-        .and_then(|link| link.members.get(&stage.name))
-        .and_then(|it| it.connected);
-    if connected != Some(true) {
-        return waits("waiting for the stage to connect to production");
+    if let Some(plan) = transport::of(view.record).connect(view) {
+        return plan;
     }
     if let Some(unfenced) = list(view.without_fence(FenceState::Prepared)) {
         return waits(&format!("waiting for the logon trigger on {unfenced}"));
     }
-    view.next(UpgradeStep::Seeding, Reason::Seeding, "the distributed AG is connected")
-}
-
-/// The next statement that is needed to create a link. The side that leads creates it, then the
-/// other side joins.
-pub fn make(from: &Participant, to: &Participant, link: &GroupName) -> Option<Action> {
-    let ((leader, own), (follower, its)) = (from.primary()?, to.primary()?);
-    let lacking = to
-        .facts
-        .iter()
-        .find(|(_, facts)| own.server.allows_contained && !facts.server.allows_contained);
-    if let Some((replica, _)) = lacking {
-        return Some(sql(to, replica, LinkStep::AllowContained));
-    }
-    let members = [from, to].map(|group| side(&group.name, &group.namespace));
-    let link = link.clone();
-    match (own.links.contains_key(&link), its.links.contains_key(&link)) {
-        (false, _) => Some(sql(from, leader, LinkStep::CreateLink { link, members })),
-        (true, false) => Some(sql(to, follower, LinkStep::JoinLink { link, members })),
-        (true, true) => None,
-    }
+    view.next(UpgradeStep::Seeding, Reason::Seeding, "copying the databases to the stage")
 }
 
 /// Makes both groups record that they take part in this upgrade.
@@ -91,51 +51,13 @@ fn claims(view: &UpgradeView<'_>) -> Vec<Action> {
     production.into_iter().chain(view.claim_stage(None)).collect()
 }
 
-/// Imports the certificates of each group on the replicas of the other group that answer and lack
-/// them.
-pub fn trusts(one: &Participant, other: &Participant) -> Vec<Action> {
-    [imports(one, other), imports(other, one)].concat()
-}
-
-fn imports(here: &Participant, there: &Participant) -> Vec<Action> {
-    let mut steps = Vec::new();
-    for (name, facts) in &here.facts {
-        for (partner, its) in &there.facts {
-            let Some(certificate) = &its.server.certificate else { continue };
-            if !facts.trusts(&there.namespace, partner, certificate) {
-                steps.push(sql(
-                    here,
-                    name,
-                    LinkStep::TrustPartner {
-                        partner: at(there, partner).into(),
-                        certificate: certificate.clone(),
-                    },
-                ));
-            }
-        }
-    }
-    steps
-}
-
-/// The same while the link is needed. A replica gets another certificate with a new volume, and in
-/// place of a former primary.
-pub fn renewed_trusts(view: &UpgradeView<'_>) -> Vec<Action> {
-    let is_linked = (UpgradeStep::Seeding..=UpgradeStep::Synchronizing).contains(&view.record.step);
-    match is_linked {
-        true => trusts(view.production, view.stage),
-        false => vec![],
-    }
-}
-
 /// Waits until the databases are copied and follow production.
 pub fn seed(view: &UpgradeView<'_>) -> Plan {
-    if let Some(plan) = held_back(view) {
+    let transport = transport::of(view.record);
+    if let Some(plan) = held_back(view).or_else(|| transport.failure(view)) {
         return plan;
     }
-    if let Some(plan) = seed_again(view) {
-        return plan;
-    }
-    if let Some(what) = behind(view) {
+    if let Some(what) = transport.lag(view) {
         return view.wait(Reason::Seeding, what);
     }
     let next = if is_held_by_rehearsal(view) {
@@ -144,15 +66,6 @@ pub fn seed(view: &UpgradeView<'_>) -> Plan {
         UpgradeStep::EndpointsOffline
     };
     view.next(next, Reason::Seeding, "every database replicates to every stage replica")
-}
-
-/// `None`: no seeding has failed.
-fn seed_again(view: &UpgradeView<'_>) -> Option<Plan> {
-    let (primary, facts) = view.production.primary()?;
-    let why = facts.seeding_failure(&view.link(), &view.stage.name)?;
-    let again = facts.seed_again(&view.link(), &view.stage.name);
-    let again = again.map(|step| sql(view.production, primary, step));
-    Some(view.wait(Reason::SeedingFailed, why).wave(again))
 }
 
 fn is_held_by_rehearsal(view: &UpgradeView<'_>) -> bool {
@@ -168,71 +81,6 @@ pub fn held_back(view: &UpgradeView<'_>) -> Option<Plan> {
          {MAX_LOG_SPACE_PERCENT} % of its room: dropping the distributed AG"
     );
     Some(give_up(view, Reason::LogHeldBack, message))
-}
-
-/// What keeps the stage from following production.
-#[derive(Debug, thiserror::Error)]
-pub enum StageLag {
-    #[error("production's primary is unreachable")]
-    NoProduction,
-    #[error("the stage's primary is unreachable")]
-    NoStage,
-    #[error("the distributed AG is missing on production")]
-    NoLink,
-    #[error("copying {database} to {to}{progress}")]
-    Primary { database: DatabaseName, to: ReplicaName, progress: String },
-    #[error("copying {database} from {from} to {to}")]
-    Secondary { database: DatabaseName, from: ReplicaName, to: ReplicaName },
-}
-
-pub fn behind(view: &UpgradeView<'_>) -> Option<StageLag> {
-    let Some(own) = view.production.primary_facts() else {
-        return Some(StageLag::NoProduction);
-    };
-    let Some((forwarder, its)) = view.stage.primary() else {
-        return Some(StageLag::NoStage);
-    };
-    let Some(link) = own.links.get(&view.link()) else {
-        return Some(StageLag::NoLink);
-    };
-    for database in view.databases() {
-        if !link.databases.get(database).is_some_and(CopyFacts::follows) {
-            let progress = progress(own, database);
-            return Some(StageLag::Primary {
-                database: database.clone(),
-                to: forwarder.clone(),
-                progress,
-            });
-        }
-        if let Some(name) = late_secondary(forwarder, its, database) {
-            return Some(StageLag::Secondary {
-                database: database.clone(),
-                from: forwarder.clone(),
-                to: name.clone(),
-            });
-        }
-    }
-    None
-}
-
-/// A secondary of this primary that does not follow with this database, if there is one.
-pub fn late_secondary<'a>(
-    primary: &ReplicaName,
-    its: &'a LinkProbe,
-    database: &DatabaseName,
-) -> Option<&'a ReplicaName> {
-    let mut others =
-        its.members().filter(|(name, member)| *name != primary && member.mode.holds_data());
-    others
-        .find(|(_, member)| !member.databases.get(database).is_some_and(CopyFacts::follows))
-        .map(|(name, _)| name)
-}
-
-fn progress(sender: &LinkProbe, database: &DatabaseName) -> String {
-    match sender.sent(database).and_then(Seeding::moved) {
-        Some((bytes, total)) if total > 0 => format!(": {} of {} MiB", bytes >> 20, total >> 20),
-        _ => String::new(),
-    }
 }
 
 /// Routes the Services of `spec.traffic` to production, and waits until the new version has pods.
@@ -314,8 +162,9 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
         );
         return view.wait(Reason::StartDeadlinePassed, message).wave(started);
     }
+    let transport = transport::of(view.record);
     if let Some(why) = late(view) {
-        return view.wait(Reason::NotReady, why);
+        return transport.failure(view).unwrap_or_else(|| view.wait(Reason::NotReady, why));
     }
     let differences = preflight::repeated(view).join("; ");
     if !differences.is_empty() {
@@ -334,11 +183,12 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
                 "{message}{}{}{}",
                 script::remark(view),
                 logins::remarks(view),
-                super::preflight::other_time_zone(view.observation)
+                preflight::remarks(view.observation)
             ),
         );
     }
-    if let Some(plan) = script::prepare(view).or_else(|| twins::start(view)) {
+    let starting = script::prepare(view).or_else(|| twins::start(view));
+    if let Some(plan) = starting.or_else(|| transport.before_fence(view)) {
         return plan;
     }
     if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
@@ -367,14 +217,18 @@ pub fn changed(view: &UpgradeView<'_>) -> Option<Plan> {
     };
     let mut inputs = Inputs { script: script.clone(), ..view.record.inputs.clone() };
     if view.production.primary().is_some() {
-        inputs.databases = databases(view.production);
+        inputs.databases = view.production.group_databases();
+    }
+    if let Some(converts) = transport::of(view.record).converts(view.observation) {
+        inputs.converts = converts;
     }
     if inputs != view.record.inputs {
         let record = Record { inputs, ..view.record_in(UpgradeStep::Seeding) };
-        let message = "the script or production's databases changed: rechecking";
+        let message =
+            "the script, the stage's version or production's databases changed: rechecking";
         return Some(Plan::write(record, Reason::Seeding, message));
     }
-    let problems = script_problems(view.observation);
+    let problems = script_problems(view.observation, transport::of(view.record));
     (!problems.is_empty()).then(|| view.wait(Reason::PreflightFailed, problems.join("; ")))
 }
 
@@ -402,7 +256,7 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
             "the stage has left the upgrade; delete this RollingUpgrade and reapply it".into(),
         );
     }
-    let lag = behind(view).map(|lag| lag.to_string());
+    let lag = transport::of(view.record).lag(view);
     let lag = lag.or_else(|| traffic::certificate(view.observation));
     let lag = lag.or_else(|| traffic::switch_problem(view.observation));
     if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {

@@ -146,7 +146,8 @@ pub struct ReadOnlyWindow {
 /// Where production's databases ended when both sides were in sync.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Barrier {
-    /// The commit of the barrier, or later that of the mark that production is superseded.
+    /// The commit of the barrier, or later that of the mark that production is superseded. With log
+    /// backups, the end of the last one.
     pub last_commits: BTreeMap<DatabaseName, Lsn>,
     /// Production has a twin, and was marked as superseded.
     pub superseded: bool,

@@ -5,7 +5,7 @@ use super::{Inputs, Reason};
 use crate::model::{
     ReplicaName,
     name::hash,
-    upgrade::{DesiredUpgrade, RehearsalMode},
+    upgrade::{DesiredUpgrade, RehearsalMode, Script},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub struct Rehearsal {
     /// `spec.retry` when it began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<String>,
-    /// The secondary of the stage on which it runs.
+    /// The replica of the stage on which it runs.
     pub lent: ReplicaName,
     pub phase: RehearsalPhase,
     /// How long the stage took to close that replica to clients.
@@ -50,6 +50,17 @@ pub struct Rehearsal {
     /// The message to the other region whose answer is being timed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ping: Option<Ping>,
+    /// The last log backup, once every copy of a stage that follows log backups has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tail: Option<RestoredTail>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RestoredTail {
+    /// When the operator saw that.
+    pub at: i64,
+    /// How long its backup and its restores took.
+    pub took: i64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -110,12 +121,17 @@ pub struct Measured {
     pub round_trip: Option<i64>,
     /// Bytes a second at which that region was seeded. `None`: not known.
     pub twin_rate: Option<i64>,
+    /// Milliseconds for the backup and the restores of the last log backup.
+    pub tail: Option<i64>,
+    /// Milliseconds from then until the copies were recovered, converted and joined.
+    pub recovery: Option<i64>,
 }
 
 /// A hash of what a rehearsal tries. Time limits are not in it: they change no measurement.
 pub fn subject(inputs: &Inputs) -> String {
     let DesiredUpgrade { script, verify, .. } = &inputs.desired;
-    hash(&serde_json::json!([inputs.script, inputs.databases, script, verify]).to_string())
+    let tried = serde_json::json!([inputs.script, inputs.databases, script, verify]);
+    hash(&format!("{tried}{}", if inputs.converts { " with a conversion" } else { "" }))
 }
 
 impl Rehearsal {
@@ -147,6 +163,11 @@ impl Measured {
         self.rate.filter(|rate| *rate > 0).map_or(0, |rate| seconds(bytes, rate))
     }
 
+    /// Seconds until the stage has the last of production's log.
+    fn catching_up(&self) -> i64 {
+        self.tail.map_or_else(|| self.sending(self.lag_bytes), |tail| seconds(tail, 1_000))
+    }
+
     /// Seconds that the script's log takes to the other region, for which the switch waits.
     fn sending_to_twin(&self) -> i64 {
         self.twin_rate.filter(|rate| *rate > 0).map_or(0, |rate| self.log_bytes / rate)
@@ -166,9 +187,9 @@ impl Measured {
             ("drain", desired.drain.as_secs() as i64),
             (
                 "synchronize",
-                self.sending(self.lag_bytes).saturating_add(SYNCHRONIZE_STEP_SECONDS + round_trip),
+                self.catching_up().saturating_add(SYNCHRONIZE_STEP_SECONDS + round_trip),
             ),
-            ("terminate", TERMINATE_STEP_SECONDS),
+            ("terminate", seconds(self.recovery.unwrap_or(0), 1_000).max(TERMINATE_STEP_SECONDS)),
             ("script", self.script_seconds()),
             // The script may write most of its log at its end.
             ("verify", seconds(self.verify, 1_000).max(self.sending_to_twin()) + round_trip),
@@ -185,7 +206,8 @@ impl Measured {
         let parts = [
             self.transaction.unwrap_or(0).min(desired.drain.as_millis() as i64),
             fence.saturating_add(self.round_trip.unwrap_or(0)).saturating_mul(3),
-            self.sending(self.lag_bytes).saturating_add(PROMOTION_SECONDS).saturating_mul(1_000),
+            self.tail.unwrap_or_else(|| self.sending(self.lag_bytes).saturating_mul(1_000)),
+            self.recovery.unwrap_or(PROMOTION_SECONDS * 1_000),
             script.saturating_add(self.verify).max(self.sending_to_twin().saturating_mul(1_000)),
         ];
         seconds(parts.into_iter().fold(0, i64::saturating_add), 1_000).min(self.predicted(desired))
@@ -221,9 +243,11 @@ impl Measured {
     fn too_long(&self, desired: &DesiredUpgrade) -> Option<String> {
         let script = self.script_seconds();
         let timeout = desired.script_time.as_secs() as i64;
+        let recovery = self.recovery.map(|it| format!(", and recovery {} s", seconds(it, 1_000)));
+        let recovery = recovery.unwrap_or_default();
         let (what, limit) = if self.predicted(desired) > desired.read_only_limit() {
             (
-                format!("{}; the script takes {script} s", self.in_words(desired)),
+                format!("{}; the script takes {script} s{recovery}", self.in_words(desired)),
                 "readOnly.maximumSeconds",
             )
         } else if script > timeout {
@@ -250,7 +274,10 @@ impl Measured {
                 .as_ref()
                 .map_or("speed it up".into(), |file| format!("speed up its slowest file {file}"))
         };
-        Some(format!("{what}. To fix: {faster}, or raise spec.{limit}"))
+        Some(match desired.script {
+            Script::Nothing => format!("{what}. To fix: raise spec.{limit}"),
+            _ => format!("{what}. To fix: {faster}, or raise spec.{limit}"),
+        })
     }
 }
 
@@ -279,7 +306,7 @@ impl RehearsalNeed {
     pub fn of(last: Option<&Rehearsal>, inputs: &Inputs, at: i64) -> Self {
         let desired = &inputs.desired;
         let counts = last.is_some_and(|last| last.counts(inputs, at));
-        match (last.map(|last| &last.phase), desired.rehearsal) {
+        match (last.map(|last| &last.phase), inputs.rehearsal()) {
             (_, Some(_)) if !counts => Self::Rehearse,
             (Some(RehearsalPhase::Over(RehearsalOutcome::Passed(measured))), mode) => {
                 match measured.too_long(desired) {

@@ -1,29 +1,23 @@
-//! Rehearsing: the script runs on the copies of one secondary of the stage, which leave the group
-//! for that. Nothing here is sent to production (docs/design/upgrades.md, "Rehearsal").
+//! Rehearsing: the script runs on copies of the stage that are opened for that, and replaced
+//! afterwards. Production serves as before (docs/design/upgrades.md, "Rehearsal").
 
 use super::{
-    Action, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep,
-    links,
-    observation::{Participant, ScriptFacts, ScriptJobState},
+    Action, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeStep, links,
+    observation::{ScriptFacts, ScriptJobState},
     prepare,
     rehearsal::{
         self, JOB_OVERHEAD_MS, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
         RehearsalPhase, subject,
     },
     release::{self, Unverified},
-    script, sessions, stage_fence, twins,
-    view::{NEW_STEP_POLL_INTERVAL, UpgradeView, at, quick_pause, sql},
+    script, sessions, stage_fence,
+    transport::{self, NotOpen, Transport},
+    twins,
+    view::{NEW_STEP_POLL_INTERVAL, UpgradeView, at, quick_pause},
 };
-use crate::{
-    decide::{
-        distributed::RESTORING,
-        proof::{KeptCopy, Proof, Successor, superseded},
-    },
-    model::{
-        DatabaseName, ReplicaName,
-        stage_fence::StageState,
-        upgrade::{self, ScriptOrder},
-    },
+use crate::model::{
+    stage_fence::StageState,
+    upgrade::{self, ScriptOrder},
 };
 use std::collections::BTreeSet;
 
@@ -40,7 +34,7 @@ pub fn rehearse(view: &UpgradeView<'_>) -> Plan {
     let Some(facts) = view.stage.facts.get(&rehearsal.lent) else {
         return view.unreachable(format!("the rehearsal waits for {}", rehearsal.lent));
     };
-    let run = RehearsalRun { view, rehearsal, facts };
+    let run = RehearsalRun { view, rehearsal, facts, transport: transport::of(view.record) };
     match &rehearsal.phase {
         RehearsalPhase::Returning(outcome) | RehearsalPhase::Over(outcome) => {
             run.give_back(outcome)
@@ -78,7 +72,7 @@ fn between(view: &UpgradeView<'_>) -> Plan {
     }
 }
 
-/// Chooses the last secondary, once the stage can spare it.
+/// Chooses the replica, once the stage follows production.
 fn begin(view: &UpgradeView<'_>) -> Plan {
     let stage = view.stage;
     let inputs = &view.record.inputs;
@@ -87,10 +81,12 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
     if !stage.ready {
         return waits(format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message));
     }
-    if let Some(why) = prepare::behind(view) {
-        return waits(why.to_string());
+    let transport = transport::of(view.record);
+    if let Some(why) = transport.lag(view) {
+        return transport.failure(view).unwrap_or_else(|| waits(why));
     }
-    let Some((lent, _)) = stage.answering().filter(|(_, facts)| !facts.leads()).last() else {
+    let fits = |facts: &LinkProbe| facts.leads() == transport.rehearses_on_primary();
+    let Some((lent, _)) = stage.answering().filter(|(_, facts)| fits(facts)).last() else {
         return waits("no stage secondary is reachable".into());
     };
     let message = format!("rehearsing the script on {lent}");
@@ -107,6 +103,7 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
         phase: RehearsalPhase::TakingOut,
         fence: None,
         ping: None,
+        tail: None,
     };
     Plan::write(
         Record { rehearsal: Some(rehearsal), ..view.record.clone() },
@@ -120,6 +117,7 @@ struct RehearsalRun<'a> {
     view: &'a UpgradeView<'a>,
     rehearsal: &'a Rehearsal,
     facts: &'a LinkProbe,
+    transport: &'a dyn Transport,
 }
 
 impl RehearsalRun<'_> {
@@ -156,13 +154,13 @@ impl RehearsalRun<'_> {
         if is_late { self.fail(&format!("after {limit} s: {}", waits.message)) } else { waits }
     }
 
-    /// Whether its result would not count, or its replica has lost its volume or was made primary.
+    /// Whether its result would not count, or its replica has lost its volume or changed its role.
     fn is_in_vain(&self) -> bool {
         let inputs = &self.view.record.inputs;
         let is_corrected = matches!(&self.view.observation.script, ScriptFacts::Ready(hash) if *hash != inputs.script);
-        let is_unwanted =
-            inputs.desired.rehearsal.is_none() || self.rehearsal.subject != subject(inputs);
-        is_corrected || is_unwanted || self.facts.group.is_none() || self.facts.leads()
+        let is_unwanted = inputs.rehearsal().is_none() || self.rehearsal.subject != subject(inputs);
+        let has_other_role = self.facts.leads() != self.transport.rehearses_on_primary();
+        is_corrected || is_unwanted || self.facts.group.is_none() || has_other_role
     }
 
     /// Bytes of log in all lent copies. `None`: one of them was not read.
@@ -176,10 +174,13 @@ impl RehearsalRun<'_> {
     fn take_out(&self) -> Plan {
         let view = self.view;
         let lent = &self.rehearsal.lent;
-        let mark = self.token();
-        if let Some(claim) = view.claim_stage(Some(lent.clone())) {
+        let claim = match self.transport.rehearses_on_primary() {
+            true => stage_fence::claim(view, Some(StageState::Closed)),
+            false => view.claim_stage(Some(lent.clone())),
+        };
+        if let Some(claim) = claim {
             return self
-                .wait(format!("detaching {lent} for rehearsal and closing it to clients"))
+                .wait(format!("closing {lent} to clients for the rehearsal"))
                 .wave([claim])
                 .recheck(NEW_STEP_POLL_INTERVAL);
         }
@@ -188,23 +189,17 @@ impl RehearsalRun<'_> {
         }
         if self.rehearsal.fence.is_none() {
             let fence = Some(view.observation.at.saturating_sub(self.rehearsal.at).max(0));
-            return self
-                .write(Rehearsal { fence, ..self.rehearsal.clone() }, "detaching the copies");
+            return self.write(Rehearsal { fence, ..self.rehearsal.clone() }, "opening the copies");
         }
-        let is_out = |name: &&DatabaseName| self.facts.has_mark(name, Mark::Stage, &mark);
-        let take_out = |database: &DatabaseName| {
-            sql(
-                view.stage,
-                lent,
-                LinkStep::TakeOutCopy { database: database.clone(), mark: mark.clone() },
-            )
-        };
-        let copies = view.databases().iter().filter(|name| !is_out(name)).map(take_out);
         // The Job of the last rehearsal has stayed for its log.
         let old =
             (view.observation.job != ScriptJobState::Absent).then_some(Action::ForgetRehearsal);
-        let plan = self.wait(format!("detaching and recovering the copies on {lent}"));
-        let plan = plan.wave(old).wave(copies);
+        match self.transport.open_for_rehearsal(view, self.rehearsal, &self.token()) {
+            Ok(()) => {}
+            Err(NotOpen::Waits(plan)) => return plan.in_lanes(old),
+            Err(NotOpen::Fails(why)) => return self.fail(&why),
+        }
+        let plan = self.wait(format!("waiting to read the copies on {lent}")).wave(old);
         match self.log_bytes().filter(|_| plan.is_empty()) {
             Some(log_before) => self.to(
                 RehearsalPhase::Running { since: view.observation.at, log_before },
@@ -217,6 +212,11 @@ impl RehearsalRun<'_> {
     fn script(&self, since: i64, log_before: i64) -> Plan {
         let view = self.view;
         let lent = &self.rehearsal.lent;
+        let opening = Measured {
+            tail: self.rehearsal.tail.map(|tail| tail.took),
+            recovery: self.rehearsal.tail.map(|tail| since.saturating_sub(tail.at).max(0)),
+            ..Measured::default()
+        };
         match &view.observation.job {
             ScriptJobState::Unknown(why) => {
                 view.unreachable(format!("cannot read the rehearsal Job: {why}"))
@@ -240,7 +240,18 @@ impl RehearsalRun<'_> {
                     lent: Some(lent.clone()),
                     waits: None,
                 };
-                self.wait("starting the script").waves(script::starts(view, lent, order))
+                if view.observation.desired.script != upgrade::Script::Nothing {
+                    return self
+                        .wait("starting the script")
+                        .waves(script::starts(view, lent, order));
+                }
+                let phase =
+                    RehearsalPhase::Verifying { since: view.observation.at, measured: opening };
+                let rehearsal = Some(Rehearsal { phase, ..self.rehearsal.clone() });
+                self.wait("there is no script")
+                    .wave([script::admit(view, lent, &order)])
+                    .record(Record { rehearsal, ..view.record.clone() })
+                    .recheck_now()
             }
             ScriptJobState::Running => self.wait(format!(
                 "the script is running on {lent}; the log of its Job shows progress"
@@ -265,7 +276,7 @@ impl RehearsalRun<'_> {
                     script,
                     log_bytes: log_after.saturating_sub(log_before).max(0),
                     slowest: is_ours.then(|| words.chars().take(MAX_NAME_LENGTH).collect()),
-                    ..Measured::default()
+                    ..opening
                 };
                 self.to(
                     RehearsalPhase::Verifying { since: view.observation.at, measured },
@@ -290,8 +301,7 @@ impl RehearsalRun<'_> {
         }
     }
 
-    /// Drops the copies. The stage's own controller then has them re-created, as for any replica
-    /// that lacks one.
+    /// Drops the copies, and waits until the stage follows production again.
     fn give_back(&self, outcome: &RehearsalOutcome) -> Plan {
         let view = self.view;
         let lent = &self.rehearsal.lent;
@@ -303,37 +313,15 @@ impl RehearsalRun<'_> {
             }
             RehearsalOutcome::Passed(_) | RehearsalOutcome::Abandoned => plan,
         };
+        if let Some(plan) = self.transport.drop_rehearsed(view, lent, stops(view)) {
+            return with_outcome(plan);
+        }
         let release = view.claim_stage(None);
-        // Once the replica is lent no more, a copy that is RESTORING is the new one.
-        let has = |name: &DatabaseName| {
-            view.stage.primary_facts().is_some_and(|facts| facts.copy(name).is_some())
-        };
-        if let Some(name) = view.databases().iter().find(|name| !has(name)) {
-            return with_outcome(
-                self.wait(format!(
-                    "{lent} keeps its copies until the stage's primary shows {name}"
-                ))
-                .wave(stops(view)),
-            );
-        }
-        let judge = |facts: &LinkProbe, name: &DatabaseName| {
-            let successor = Successor::Vouched(
-                "it is a rehearsal copy, and the stage's primary has the database",
-            );
-            superseded(facts.position(name), view.stage.name.as_str(), successor)
-        };
-        let drops = drops(view.stage, lent, view.databases(), release.is_some(), judge);
-        if !drops.is_empty() {
-            return with_outcome(
-                self.wait(format!("dropping the copies on {lent}")).wave(stops(view)).wave(drops),
-            );
-        }
-        let behind = prepare::behind(view);
+        let behind = self.transport.lag(view);
         if release.is_some() || behind.is_some() {
-            let what = behind.map_or_else(|| format!("reattaching {lent}"), |lag| lag.to_string());
-            return with_outcome(
-                self.wait(format!("resynchronizing the stage: {what}")).wave(release),
-            );
+            let what = behind.unwrap_or_else(|| format!("reattaching {lent}"));
+            let usual = || self.wait(format!("resynchronizing the stage: {what}"));
+            return with_outcome(self.transport.failure(view).unwrap_or_else(usual).wave(release));
         }
         // The seeding of the stage's twin gives the rate to the other region.
         let twin_is_seeded = view.stage.primary_facts().is_some_and(|facts| {
@@ -351,10 +339,8 @@ impl RehearsalRun<'_> {
                 },
                 fence: self.rehearsal.fence,
                 transaction: longest_transaction(view),
-                rate: self.rate(),
                 twin_rate: twin_rate(view),
-                lag_bytes: lag(view),
-                ..measured.clone()
+                ..self.transport.measure(view, self.facts, measured.clone())
             }),
             other => other.clone(),
         };
@@ -383,22 +369,6 @@ impl RehearsalRun<'_> {
             _ => Ok(Some(took)),
         }
     }
-
-    /// Bytes a second at which the largest database was copied to the replica.
-    fn rate(&self) -> Option<i64> {
-        let last = |name: &DatabaseName| {
-            let seeding = self
-                .facts
-                .seedings
-                .iter()
-                .rfind(|it| !it.source && it.database.as_ref() == Some(name))?;
-            // SQL Server may no longer show the size of a transfer that has ended.
-            let bytes = seeding.total.or(self.facts.databases.get(name)?.bytes);
-            bytes.zip(seeding.took).filter(|_| seeding.state == "COMPLETED")
-        };
-        let (bytes, took) = self.view.databases().iter().filter_map(last).max()?;
-        Some(bytes.saturating_mul(1_000) / took.max(1))
-    }
 }
 
 /// Bytes a second at which the stage has seeded its twin, or else production.
@@ -416,47 +386,6 @@ fn longest_transaction(view: &UpgradeView<'_>) -> Option<i64> {
     Some(open.filter_map(|session| session.oldest_transaction).max()?.as_millis() as i64)
 }
 
-/// Bytes of log that the stage has not received or redone yet.
-fn lag(view: &UpgradeView<'_>) -> i64 {
-    let link = view.production.primary_facts().and_then(|own| own.links.get(&view.link()));
-    let queues = link
-        .iter()
-        .flat_map(|link| link.databases.values())
-        .flat_map(|it| [it.send_queue, it.redo_queue]);
-    queues.fold(0, i64::saturating_add).saturating_mul(1_024)
-}
-
-/// Drops the copies of a replica that are outside its group and are not being seeded. Those that
-/// are RESTORING only with `all`.
-fn drops(
-    stage: &Participant,
-    lent: &ReplicaName,
-    databases: &BTreeSet<DatabaseName>,
-    all: bool,
-    judge: impl Fn(&LinkProbe, &DatabaseName) -> Result<Proof, KeptCopy>,
-) -> Vec<Action> {
-    let Some(facts) = stage.facts.get(lent) else { return Vec::new() };
-    let is_out = |name: &&DatabaseName| {
-        let arrives = facts
-            .seedings
-            .iter()
-            .any(|it| it.database.as_ref() == Some(*name) && it.state == "SEEDING");
-        !arrives
-            && facts
-                .databases
-                .get(*name)
-                .is_some_and(|copy| copy.group.is_none() && (all || copy.state != RESTORING))
-    };
-    let drop = |database: &DatabaseName| {
-        let mark = facts
-            .marks(database)
-            .and_then(|marks| marks.stage.clone())
-            .filter(|it| it.ends_with("/rehearsal"));
-        Some(sql(stage, lent, LinkStep::DropLentCopy { proof: judge(facts, database).ok()?, mark }))
-    };
-    databases.iter().filter(is_out).filter_map(drop).collect()
-}
-
 /// Drops the login of a rehearsal that is under way, and deletes its Job unless that has ended.
 pub fn stops(view: &UpgradeView<'_>) -> Vec<Action> {
     let Some(rehearsal) = view.record.open_rehearsal() else { return vec![] };
@@ -468,19 +397,4 @@ pub fn stops(view: &UpgradeView<'_>) -> Vec<Action> {
         matches!(view.observation.job, ScriptJobState::Complete { .. } | ScriptJobState::Failed(_));
     let job = (!has_ended).then_some(Action::ForgetRehearsal);
     job.into_iter().chain([Action::Sql(at, LinkStep::DropRunner { attempt, databases })]).collect()
-}
-
-/// Drops the recovered copies of an attempt that was given up during its rehearsal.
-pub fn left_over(
-    observation: &UpgradeObservation,
-    stage: &Participant,
-    record: &Record,
-) -> Vec<Action> {
-    let judge = |facts: &LinkProbe, name: &DatabaseName| {
-        super::superseded::proof(observation, record, facts, name)
-    };
-    record
-        .open_rehearsal()
-        .map(|it| drops(stage, &it.lent, &record.inputs.databases, false, judge))
-        .unwrap_or_default()
 }

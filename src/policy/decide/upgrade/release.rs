@@ -6,7 +6,7 @@ use super::{
     logins,
     observation::{MAX_REPORTED_ANSWER_LENGTH, QueryResult},
     record::{Barrier, ReadOnlyWindow},
-    script, stage_fence, traffic, twins,
+    script, sessions, stage_fence, traffic, transport, twins,
     view::UpgradeView,
 };
 use crate::{
@@ -137,6 +137,10 @@ pub fn switch(
     if let Some(why) = logins::differ(view).or(copies_lack) {
         return view.wait(Reason::Switching, why);
     }
+    // A reader's session may have outlasted the promotion of its secondary.
+    if let Some((message, kill)) = sessions::kill_writers(view, view.production) {
+        return view.wait(Reason::Switching, message).wave([kill]);
+    }
     if let Some(plan) = unchanged(view, primary, on_production, window, barrier) {
         return plan;
     }
@@ -165,6 +169,9 @@ fn unchanged(
     window: ReadOnlyWindow,
     barrier: &Barrier,
 ) -> Option<Plan> {
+    if let Some(why) = transport::of(view.record).broken_log(on_production, barrier) {
+        return Some(give_up(view, Reason::LateCommit, why));
+    }
     let is_marking = view.production.twin.is_some() && !barrier.superseded;
     let value = view.value(Mark::Superseded);
     for (database, last) in &barrier.last_commits {

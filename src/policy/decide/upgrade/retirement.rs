@@ -1,9 +1,7 @@
 //! Whether the old version may be removed. That is judged anew in every reconcile after the switch,
 //! because the old version may have become the only copy.
 
-use super::{
-    Plan, Reason, Record, UpgradeObservation, UpgradeStep, discard, preflight::databases, traffic,
-};
+use super::{Plan, Reason, Record, UpgradeObservation, UpgradeStep, discard, traffic};
 
 /// The plan while the new version is lost and the old one still exists.
 pub fn if_lost(observation: &UpgradeObservation, record: &Record) -> Option<Plan> {
@@ -59,5 +57,5 @@ pub fn need_for_old_version(observation: &UpgradeObservation) -> Option<String> 
 
 fn is_empty(observation: &UpgradeObservation) -> bool {
     let stage = observation.stage.found.as_ref();
-    stage.is_some_and(|stage| stage.primary().is_some() && databases(stage).is_empty())
+    stage.is_some_and(|stage| stage.primary().is_some() && stage.group_databases().is_empty())
 }

@@ -6,7 +6,7 @@ use super::{
     links,
     observation::{Participant, ScriptFacts},
     preflight::preflight,
-    rehearse, superseded,
+    superseded, transport,
     view::sql,
 };
 use crate::{
@@ -41,6 +41,8 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
     if keeps_databases(record) {
         return Some(preflight(observation, record.attempt + 1));
     }
+    let next = transport::by_kind(transport::choose(observation));
+    let observation = &*next.without_kept_copies(observation);
     let production = observation.production.found.as_ref()?;
     let stage = observation.stage.found.as_ref()?;
     // The operator may only drop what this upgrade created itself.
@@ -88,7 +90,10 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
     }
     let mut steps = links::drops(production, &link);
     if steps.is_empty() {
-        steps.extend(rehearse::left_over(observation, stage, record));
+        let judge = |facts: &LinkProbe, name: &DatabaseName| {
+            superseded::proof(observation, record, facts, name)
+        };
+        steps.extend(transport::of(record).drop_left_over(observation, stage, record, &judge));
     }
     if steps.is_empty() {
         steps.extend(empties(observation, stage, &link, record));

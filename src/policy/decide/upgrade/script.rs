@@ -32,6 +32,7 @@ pub fn database<'a>(view: &UpgradeView<'a>) -> Option<&'a DatabaseName> {
 pub fn remark(view: &UpgradeView<'_>) -> String {
     let is_unnamed = view.observation.desired.script.database().is_none();
     match database(view) {
+        _ if view.observation.desired.script == Script::Nothing => String::new(),
         Some(name) if is_unnamed && view.databases().len() > 1 => {
             format!("; the script starts in database {name}, the first by name")
         }
@@ -55,7 +56,8 @@ fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
 /// that starts early has proven itself by then.
 pub fn late_start(view: &UpgradeView<'_>) -> Option<Action> {
     let is_late = view.record.starts_late || !view.observation.desired.script.starts_early();
-    let is_valid = matches!(view.observation.script, ScriptFacts::Ready(_));
+    let is_valid = matches!(view.observation.script, ScriptFacts::Ready(_))
+        && view.observation.desired.script != Script::Nothing;
     let primary = view.stage.primary_facts().filter(|_| is_late && is_valid)?;
     order(view, primary).map(Action::RunScript)
 }
@@ -158,6 +160,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         return give_up(view, Reason::StageLost, "production's group has no databases".into());
     };
     let is_marked = its.has_mark(&order.database, Mark::Completion, &order.completion);
+    let has_script = desired.script != Script::Nothing;
     let ended = |how: &str| {
         if is_marked {
             let record = Record { failure: None, ..view.record_in(UpgradeStep::Verifying) };
@@ -167,13 +170,16 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         // completes the script.
         let mark =
             write_mark(view.stage, primary, &order.database, Mark::Completion, &order.completion);
-        view.wait(Reason::RunningScript, how).wave([mark])
+        // The queries of `spec.verify` need the login, also without a script.
+        let login = (!has_script).then(|| admit(view, primary, &order));
+        view.wait(Reason::RunningScript, how).wave(login).wave([mark])
     };
     // Kubernetes would count the time that the pod has waited. Quorate's own runner has a clock.
     let is_late = matches!(desired.script, Script::Job(_))
         && view.observation.at - view.record.since > desired.script_time.as_millis() as i64;
     let runs = matches!(view.observation.job, ScriptJobState::Running | ScriptJobState::Waiting(_));
     match (&view.record.failure, &view.observation.job) {
+        _ if !has_script => ended("there is no script"),
         (Some(_), _) if view.record.approved.contains_key(&Approval::Script) => {
             ended("an administrator finished the script")
         }
@@ -216,13 +222,18 @@ pub fn admit_waiting(view: &UpgradeView<'_>) -> Option<Action> {
 }
 
 /// Gives the script's login its rights. A pod that waits begins then.
-fn admit(view: &UpgradeView<'_>, replica: &ReplicaName, order: &ScriptOrder) -> Action {
+pub fn admit(view: &UpgradeView<'_>, replica: &ReplicaName, order: &ScriptOrder) -> Action {
+    let leads = view.stage.facts.get(replica).is_some_and(LinkProbe::leads);
     let databases =
         view.databases().iter().map(|name| (name.clone(), order.barrier.clone())).collect();
     sql(
         view.stage,
         replica,
-        LinkStep::CreateRunner { attempt: view.attempt(), databases, lent: order.lent.is_some() },
+        LinkStep::CreateRunner {
+            attempt: view.attempt(),
+            databases,
+            lent: order.lent.is_some() && !leads,
+        },
     )
 }
 

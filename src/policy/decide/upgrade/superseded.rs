@@ -2,7 +2,7 @@
 
 use super::{
     LinkProbe, Mark, Plan, Reason, Record, UpgradeObservation, observation::Participant,
-    stage_writes, view::UpgradeView,
+    stage_writes, transport, view::UpgradeView,
 };
 use crate::{
     decide::proof::{KeptCopy, Proof, Successor, superseded},
@@ -45,6 +45,9 @@ fn successor(
     let is_marked = on_production.has_mark(database, Mark::Barrier, &record.token());
     if record.has_barrier() && is_marked {
         return Successor::Vouched("production has the barrier at which this copy was detached");
+    }
+    if let Some(why) = transport::of(record).why_superseded().filter(|_| !record.has_barrier()) {
+        return Successor::Vouched(why);
     }
     let began = record.since - record.took.iter().map(|(_, took)| took).sum::<i64>();
     // A clock that was set back would make any uptime long enough.

@@ -22,6 +22,10 @@ pub const READ_ONLY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub const NEW_STEP_POLL_INTERVAL: Duration = Duration::from_millis(40);
 const NEW_STEP_PERIOD: Duration = Duration::from_secs(5);
 
+/// Number of reconciles in a row that have to observe the same (docs/design/upgrades.md, steps 6
+/// and 7).
+pub const MIN_STABLE_RECONCILES: u32 = 3;
+
 /// The fence opens by itself this many seconds after the allowed read-only time. An operator that
 /// still runs has rolled back before that.
 pub const FENCE_MARGIN_SECONDS: i64 = 30;
@@ -120,15 +124,17 @@ impl<'a> UpgradeView<'a> {
         Action::claim(slot, self.observation.desired.claim(slot, fence))
     }
 
+    /// The claim with which the stage takes part in this attempt.
+    fn stage_claim_at_first(&self) -> ActiveUpgrade {
+        let restores = !self.record.inputs.transport.is_link();
+        ActiveUpgrade { restores, ..self.observation.desired.claim(Slot::Stage, None) }
+    }
+
     /// Makes the stage take part, with this replica lent to a rehearsal. `None`: its group has that
     /// claim already.
     pub fn claim_stage(&self, lent: Option<ReplicaName>) -> Option<Action> {
         let stage_fence = lent.is_some().then(|| self.stage_fence(StageState::Closed));
-        let active = ActiveUpgrade {
-            lent,
-            stage_fence,
-            ..self.observation.desired.claim(Slot::Stage, None)
-        };
+        let active = ActiveUpgrade { lent, stage_fence, ..self.stage_claim_at_first() };
         (self.stage.upgrade.as_ref() != Some(&active)).then(|| Action::claim(Slot::Stage, active))
     }
 

@@ -8,6 +8,7 @@
 //! | `link.rs` | Resume, JoinCopy | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard, DropCopy | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
+//! | `transferred.rs` | RecoverTransferred, AddTransferred, JoinTransferred, DropTransferred | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | logins, users |
 //! | `../managed/` | Managed | `quorate_admin` | password hashes, permissions, jobs |
@@ -24,6 +25,7 @@ pub mod link;
 mod login;
 mod mark;
 mod partner;
+mod transferred;
 
 pub use context::LinkSecrets;
 
@@ -77,6 +79,16 @@ pub fn batches(
         LinkStep::Discard { proof, mark } => one(discard::discard(group, proof, mark.as_deref())),
         LinkStep::TakeOutCopy { database, mark } => lent::take_out(group, database, mark),
         LinkStep::DropLentCopy { proof, mark } => one(lent::drop(group, proof, mark.as_deref())),
+        LinkStep::RecoverTransferred { copy, end, enables_broker, mark, is_rehearsal } => {
+            let mut batches = transferred::recover(group, copy, *end, *enables_broker);
+            batches.extend(transferred::marks(copy, mark, *is_rehearsal)?);
+            Ok(batches)
+        }
+        LinkStep::AddTransferred { copy } => one(transferred::add(group, copy)),
+        LinkStep::JoinTransferred { copy } => one(transferred::join(group, copy)),
+        LinkStep::DropTransferred { proof, upgrade } => {
+            Ok(transferred::drop(group, proof, upgrade))
+        }
         LinkStep::WriteMark { database, mark, value } => {
             one(mark::write(group, database, *mark, value)?)
         }

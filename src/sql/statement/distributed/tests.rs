@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     decide::{
-        distributed::{DropAs, Instance, Mark, Side, runner},
+        distributed::{DropAs, Instance, Mark, Side, TransferredCopy, runner},
         proof::Proof,
     },
     model::{
@@ -275,6 +275,24 @@ fn a_lent_copy_leaves_its_group_gets_a_login_and_is_dropped() {
         (at, LinkStep::DropLentCopy { proof: proof(&of), mark: None }),
     ];
     insta::assert_snapshot!(steps.iter().map(text).collect::<String>());
+}
+
+#[test]
+fn a_copy_from_backups_is_recovered_added_joined_and_dropped_only_by_its_upgrade() {
+    let copy = TransferredCopy { database: database("ord]e'rs"), upgrade: "uid".into() };
+    let steps = [
+        LinkStep::RecoverTransferred {
+            copy: copy.clone(),
+            end: Lsn::new("37000000001000001").unwrap(),
+            enables_broker: true,
+            mark: "uid/1".into(),
+            is_rehearsal: false,
+        },
+        LinkStep::AddTransferred { copy: copy.clone() },
+        LinkStep::JoinTransferred { copy: copy.clone() },
+        LinkStep::DropTransferred { proof: proof(&copy.database), upgrade: copy.upgrade },
+    ];
+    insta::assert_snapshot!(steps.map(|step| text(&(stage(), step))).concat());
 }
 
 #[test]

@@ -1,0 +1,94 @@
+//! Observes the Job that restores production's backups on the stage, and its reports.
+
+use crate::{
+    controller::{backup::job_state, connect::instances::Instances, shared::Shared},
+    decide::{
+        observation::{Failing, JobFacts, JobState, upgrade::UpgradeStep},
+        upgrade::{UpgradeObservation, observation::TransferFacts, transport},
+    },
+    model::transfer::TransportKind,
+    resources::{OWN_IMAGE, backup::ID, transfer::job_name},
+    sql::probe,
+};
+use futures::future::join_all;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The reports say how far the Job is, so its own state may be this old.
+const JOB_READ_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The ID and the state of the Job. `None`: there is none.
+type Found = Result<Option<(String, JobState)>, String>;
+
+#[derive(Default)]
+pub struct TransferObserver {
+    /// The Job, and since when it is like that.
+    job: Option<(Found, Instant)>,
+    read_at: Option<Instant>,
+    stage_down_since: Option<Instant>,
+}
+
+impl TransferObserver {
+    /// Makes the next reconcile read the Job.
+    pub fn expire(&mut self) {
+        self.read_at = None;
+    }
+
+    /// `None`: neither this attempt nor the next one has that transport.
+    pub async fn observe(
+        &mut self,
+        shared: &Shared,
+        observation: &UpgradeObservation,
+        stage: Option<&Instances>,
+        failing: Vec<Failing>,
+    ) -> Option<TransferFacts> {
+        let record = observation.own_record();
+        let step = UpgradeStep::of(record);
+        let may_begin = record.is_none() || step == UpgradeStep::RolledBack;
+        let next = may_begin.then(|| transport::choose(observation));
+        let kinds = [record.map(|it| it.inputs.transport), next];
+        if !kinds.contains(&Some(TransportKind::LogBackups)) || step == UpgradeStep::Succeeded {
+            return None;
+        }
+        let is_down = observation.stage.found.as_ref().is_none_or(|it| it.why_down().is_some());
+        self.stage_down_since = is_down.then(|| self.stage_down_since.unwrap_or_else(Instant::now));
+        let stage_down_for = self.stage_down_since.map(|it| it.elapsed()).unwrap_or_default();
+        let needs_job = !step.is_read_only() || step <= UpgradeStep::Synchronizing;
+        if needs_job && self.read_at.is_none_or(|at| at.elapsed() >= JOB_READ_INTERVAL) {
+            let found = read_job(shared, observation).await;
+            self.job.take_if(|(known, _)| *known != found);
+            self.job.get_or_insert((found, Instant::now()));
+            self.read_at = Some(Instant::now());
+        }
+        let job = match self.job.clone() {
+            Some((found, since)) => found.map(|found| {
+                found.map(|(id, state)| JobFacts { id, state, lasting: since.elapsed() })
+            }),
+            None => Err("it was not read".into()),
+        };
+        let needs_reports = may_begin || step <= UpgradeStep::Terminating;
+        let answering = observation.stage.found.iter().flat_map(|group| group.answering());
+        let mut asked = Vec::new();
+        for (replica, _) in answering.filter(|_| needs_reports) {
+            asked.push(async move {
+                let answer = stage?.query_aside(replica, probe::REPORTS).await.ok()?;
+                Some((replica.clone(), probe::read_reports(&answer)))
+            });
+        }
+        let reports = join_all(asked).await.into_iter().flatten().collect();
+        let failing = failing.into_iter().filter(|it| it.work.is_some()).collect();
+        Some(TransferFacts { job, reports, failing, stage_down_for })
+    }
+}
+
+async fn read_job(shared: &Shared, observation: &UpgradeObservation) -> Found {
+    let desired = &observation.desired;
+    let name = job_name(desired);
+    let found = shared.kube.annotated_job(&desired.namespace, &name, &desired.uid).await;
+    let (view, mut annotations) = found.map_err(|error| error.to_string())?;
+    let Some(state) = job_state(view) else { return Ok(None) };
+    // Without its ID it is replaced, and gets the image that this operator names.
+    let is_outdated =
+        state.is_waiting() && annotations.get(OWN_IMAGE) != Some(&shared.prepare_image);
+    Ok(Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state)))
+}

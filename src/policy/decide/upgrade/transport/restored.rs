@@ -1,0 +1,185 @@
+//! Turns the restored copies of a stage into the databases of its group, and drops them again.
+//!
+//! The primary recovers its copies and adds them to the group, and the secondaries join theirs. If
+//! SQL Server refuses, or the role moves before that is done, the attempt fails: a new backup or a
+//! seeding would keep production fenced for as long as the databases are large.
+
+use super::{interface::Judge, job};
+use crate::{
+    decide::{
+        backup::cutover::{CANNOT_JOIN, NEEDS_BACKUP},
+        diagnose::list,
+        distributed::{CopyFacts, RESTORING, TransferredCopy},
+        observation::{Failing, Work},
+        upgrade::{
+            Action, LinkProbe, LinkStep, Mark, Reason, Record, UpgradeObservation,
+            observation::Participant,
+            view::{UpgradeView, sql},
+        },
+    },
+    model::{DatabaseName, Lsn, Mode, ReplicaName, backup::RESTORED, replica::SYNCHRONIZED},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A statement that has failed for this long counts as refused, whatever its error is.
+const REFUSAL_THRESHOLD: Duration = Duration::from_secs(30);
+
+/// Why the databases are not open yet.
+pub enum Opening {
+    Goes(String, Vec<Action>),
+    Fails(Reason, String),
+}
+
+/// `ends` are those of the recorded tail. A rehearsal has none. `None`: every database is in the
+/// group with this mark, and every secondary follows.
+pub fn open(
+    view: &UpgradeView<'_>,
+    mark: &str,
+    ends: Option<&BTreeMap<DatabaseName, Lsn>>,
+) -> Option<Opening> {
+    // A replica that is not connected cannot join, and that is no refusal.
+    if let Some(why) = refusal(view.observation).filter(|_| view.stage.why_down().is_none()) {
+        return Some(Opening::Fails(Reason::CopiesRefused, why));
+    }
+    let Some((primary, its)) = view.stage.primary() else {
+        return Some(Opening::Goes("waiting for the stage's primary".into(), vec![]));
+    };
+    if let Some(why) = lost_copy(view, primary, its).or_else(|| other_members(view)) {
+        return Some(Opening::Fails(Reason::StageLost, why));
+    }
+    let outside = view.databases().iter();
+    let outside =
+        outside.filter(|name| its.databases.get(*name).is_none_or(|it| it.group.is_none()));
+    let unmarked: Vec<_> =
+        outside.clone().filter(|name| !its.has_mark(name, Mark::Stage, mark)).collect();
+    if let Some(names) = list(&unmarked) {
+        let recover = |name: &DatabaseName| {
+            let tail = job::report(view.observation, primary, name)?.transfer.tail?;
+            let step = LinkStep::RecoverTransferred {
+                copy: copy(view, name),
+                end: ends.and_then(|ends| ends.get(name).copied()).unwrap_or(tail.end),
+                // A rehearsal must deliver no message.
+                enables_broker: tail.has_broker && ends.is_some(),
+                mark: mark.into(),
+                is_rehearsal: ends.is_none(),
+            };
+            Some(sql(view.stage, primary, step))
+        };
+        let steps = unmarked.into_iter().filter_map(recover).collect();
+        return Some(Opening::Goes(format!("recovering {names} on {primary}"), steps));
+    }
+    if let Some(names) = list(outside.clone()) {
+        let add =
+            |name| sql(view.stage, primary, LinkStep::AddTransferred { copy: copy(view, name) });
+        let message = format!("adding {names} to the stage's group");
+        return Some(Opening::Goes(message, outside.map(add).collect()));
+    }
+    let late = unsynchronized(view, primary, its)?;
+    Some(Opening::Goes(format!("joining the copies on {late} to the group"), joins(view)))
+}
+
+fn copy(view: &UpgradeView<'_>, database: &DatabaseName) -> TransferredCopy {
+    TransferredCopy { database: database.clone(), upgrade: view.observation.desired.uid.clone() }
+}
+
+fn refusal(observation: &UpgradeObservation) -> Option<String> {
+    let is_refused = |failing: &&Failing| {
+        let is_final =
+            failing.number.is_some_and(|it| it == NEEDS_BACKUP || CANNOT_JOIN.contains(&it));
+        matches!(failing.work, Some(Work::JoinRestored(_)))
+            && (is_final || failing.lasting >= REFUSAL_THRESHOLD)
+    };
+    let failing = observation.transfer.as_ref()?.failing.iter().find(is_refused)?;
+    Some(format!("{} fails on {}: {}", failing.step, failing.of, failing.short()))
+}
+
+/// The Job serves the replicas of the spec, and the group's members do not change during an upgrade.
+pub fn other_members(view: &UpgradeView<'_>) -> Option<String> {
+    let members = view.stage.primary_facts()?.members().filter(|(_, it)| it.mode.holds_data());
+    let members: BTreeSet<_> = members.map(|(name, _)| name).collect();
+    let names = list(members.symmetric_difference(&view.stage.with_data().collect()))?;
+    Some(format!(
+        "the spec of {} adds or removes {names}, which has to wait for the switch. To fix: set its \
+         replicas back until then",
+        view.stage.name
+    ))
+}
+
+/// A copy that can no longer become part of the group without seeding.
+fn lost_copy(view: &UpgradeView<'_>, primary: &ReplicaName, its: &LinkProbe) -> Option<String> {
+    let mut secondaries = view.stage.answering().filter(|(name, _)| *name != primary);
+    secondaries.find_map(|(replica, facts)| {
+        view.databases().iter().find_map(|name| match facts.databases.get(name) {
+            Some(copy) if copy.group.is_none() && copy.state != RESTORING => Some(format!(
+                "the stage has failed over from {replica}, which had recovered {name}"
+            )),
+            None if facts.group.is_none() || its.copy(name).is_none() => {
+                Some(format!("{replica} has lost its copy of {name}"))
+            }
+            _ => None,
+        })
+    })
+}
+
+fn joins(view: &UpgradeView<'_>) -> Vec<Action> {
+    let secondaries = view.stage.answering().filter(|(_, facts)| !facts.leads());
+    let joins = secondaries.flat_map(|(replica, facts)| {
+        let is_outside =
+            |name: &&DatabaseName| facts.databases.get(*name).is_some_and(|it| it.group.is_none());
+        let join =
+            |name| sql(view.stage, replica, LinkStep::JoinTransferred { copy: copy(view, name) });
+        view.databases().iter().filter(is_outside).map(join)
+    });
+    joins.collect()
+}
+
+/// The secondaries that do not have every database as far as their mode allows.
+fn unsynchronized(
+    view: &UpgradeView<'_>,
+    primary: &ReplicaName,
+    its: &LinkProbe,
+) -> Option<String> {
+    let late = its.members().filter(|(name, member)| {
+        let keeps_up = |copy: &CopyFacts| {
+            copy.follows() && (member.mode != Mode::Synchronous || copy.state == SYNCHRONIZED)
+        };
+        let has = |database| member.databases.get(database).is_some_and(keeps_up);
+        *name != primary && member.mode.holds_data() && !view.databases().iter().all(has)
+    });
+    list(late.map(|(name, _)| name))
+}
+
+/// Whether an attempt or its rehearsal has begun to recover copies. One that is being recovered
+/// looks like any other, so none of them is followed any further.
+pub fn has_begun(record: &Record) -> bool {
+    record.has_barrier() || record.open_rehearsal().is_some_and(|it| it.tail.is_some())
+}
+
+/// Drops the copies that this upgrade has restored. A joined copy goes once the primary has removed
+/// its database from the group.
+pub fn drops(
+    observation: &UpgradeObservation,
+    stage: &Participant,
+    databases: &BTreeSet<DatabaseName>,
+    judge: &Judge<'_>,
+) -> Vec<Action> {
+    let upgrade = &observation.desired.uid;
+    let drop = |replica: &ReplicaName, facts: &LinkProbe, name: &DatabaseName| {
+        let report = job::report(observation, replica, name)?;
+        let is_free = facts.databases.get(name)?.group.is_none() || facts.leads();
+        let is_ours = report.transfer.upgrade == *upgrade;
+        // A person may have made another database under this name.
+        let is_foreign =
+            facts.marks(name).is_some_and(|it| it.barrier.is_none() && it.stage.is_none())
+                && report.progress == RESTORED;
+        let proof = judge(facts, name).ok()?;
+        let step = LinkStep::DropTransferred { proof, upgrade: upgrade.clone() };
+        (is_free && is_ours && !is_foreign).then(|| sql(stage, replica, step))
+    };
+    let of_replica =
+        |(replica, facts)| databases.iter().filter_map(move |name| drop(replica, facts, name));
+    stage.answering().flat_map(of_replica).collect()
+}
