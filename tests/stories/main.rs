@@ -60,6 +60,7 @@ mod reports;
 mod requirements;
 mod returns;
 mod roles;
+mod single;
 mod size;
 mod snapshots;
 mod states;

@@ -9,6 +9,7 @@ mod discard;
 mod faults;
 pub mod geo;
 mod history;
+pub mod log_backups;
 mod logins;
 mod own_commits;
 mod placement;

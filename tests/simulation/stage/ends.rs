@@ -59,7 +59,9 @@ impl Stage {
     /// Checks that no operator writes anything for a minute, except one note of the log's growth.
     /// Before that, it waits until the last failover is long enough ago for another one.
     pub async fn rests(&self) {
-        let wanted = if self.spec()["failover"]["mode"] == "Manual" {
+        let wanted = if self.pods().len() == 1 {
+            ("False", "SingleReplica")
+        } else if self.spec()["failover"]["mode"] == "Manual" {
             ("False", "ManualFailoverOnly")
         } else if self.leaves_failover_to_people() {
             ("False", "TooFewAnswers")

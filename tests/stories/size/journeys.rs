@@ -8,8 +8,9 @@ use super::{
 use crate::{
     imports,
     recovery::{self, open_bucket},
+    single,
     stage::{
-        Stage, budget,
+        Setup, Stage, budget,
         clients::{Client, Writer},
         condition_of, in_a_world_of_its_own, seconds,
         upgrade::SCRIPT,
@@ -32,7 +33,11 @@ struct Journey {
 
 impl Journey {
     async fn begin(server: Reference) -> Self {
-        let stage = printed::with_login(server.setup(11_100));
+        Self::begin_with(server, server.setup(11_100)).await
+    }
+
+    async fn begin_with(server: Reference, setup: Setup) -> Self {
+        let stage = printed::with_login(setup);
         let bucket = open_bucket(&stage);
         printed::start(&stage).await;
         recovery::says(&stage, "Recoverable", "Continuous", 120).await;
@@ -200,12 +205,33 @@ async fn twin(server: Reference) -> Duration {
     east.plane.clock.elapsed() - began
 }
 
+/// A group of one restarts for an update, and then grows to three.
+async fn one_replica(server: Reference) -> Duration {
+    let journey = Journey::begin_with(server, server.setup(11_103).spec(single::one_replica)).await;
+    journey.stage.change(|spec| spec["resources"]["requests"]["cpu"] = "2".into());
+    journey.until("the update", 6.0, |stage| !stage.events("UpdateCompleted").is_empty()).await;
+    journey.until("its recovery", 4.0, Stage::is_ready).await;
+    journey.stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
+    journey.until("they follow", 12.0, |stage| stage.group()["status"]["synced"] == "2/2").await;
+    journey.end().await
+}
+
 async fn rehearsal_and_upgrade(server: Reference) -> Duration {
-    let journey = Journey::begin(server).await;
+    upgrade(Journey::begin(server).await, "DistributedGroup").await
+}
+
+async fn upgrade_by_log_backups(server: Reference) -> Duration {
+    let journey = Journey::begin_with(server, imports::joining(server.setup(11_104))).await;
+    journey.takes_a_full_backup().await;
+    upgrade(journey, "LogBackups").await
+}
+
+async fn upgrade(journey: Journey, transport: &str) -> Duration {
     let stage = &journey.stage;
     // The stage is in the same region.
     stage.host.faults().set(|it| it.distributed_link_rate = it.link_rate);
-    let (_, manifests) = stage.printed(printed::of("orders")).await;
+    let (_, mut manifests) = stage.printed(printed::of("orders")).await;
+    manifests[1]["spec"]["transport"] = transport.into();
     printed::apply(stage, &manifests, SCRIPT);
     let [_, mut upgrade] = manifests;
     let name = upgrade.clone();
@@ -227,57 +253,58 @@ async fn rehearsal_and_upgrade(server: Reference) -> Duration {
     seconds(took)
 }
 
-/// Plays a journey in these conditions. With `is_planned`, its pause is at most 5 s longer than with
-/// 10 MB.
+/// Plays a journey in these conditions. Its pause may be `margin` seconds longer than with 10 MB.
 fn play<F: Future<Output = Duration>>(
     journey: impl Fn(Reference) -> F,
     scale: u32,
-    is_planned: bool,
+    margin: Option<u64>,
     conditions: &[(bool, u64)],
 ) {
     budget(1_000_000);
-    let small = is_planned.then(|| in_a_world_of_its_own(journey(Reference::SMALL)));
+    let small = margin.map(|_| in_a_world_of_its_own(journey(Reference::SMALL)));
     for (is_night, percent_full) in conditions {
         let server = Reference::new(scale, *is_night, *percent_full);
         let took = in_a_world_of_its_own(journey(server));
         println!("{server:?}: {took:.1?}; with 10 MB: {small:.1?}");
-        assert!(small.is_none_or(|small| took <= small + seconds(5)));
+        assert!(small.zip(margin).is_none_or(|(small, margin)| took <= small + seconds(margin)));
     }
 }
 
 #[test]
 fn a_switchover_at_night_pauses_no_longer_than_with_ten_megabytes() {
-    play(switchover, 100, true, &[(true, 75)]);
+    play(switchover, 100, Some(5), &[(true, 75)]);
 }
 
 macro_rules! journeys {
-    ($($journey:ident: scale $scale:literal, planned $is_planned:literal;)+) => {
+    ($($journey:ident: scale $scale:literal, margin $margin:expr;)+) => {
         $(mod $journey {
             #[test]
             #[ignore = "long"]
             fn by_day() {
-                super::play(super::$journey, $scale, $is_planned, &[(false, 50), (false, 75)]);
+                super::play(super::$journey, $scale, $margin, &[(false, 50), (false, 75)]);
             }
 
             #[test]
             #[ignore = "long"]
             fn at_night() {
-                super::play(super::$journey, $scale, $is_planned, &[(true, 50), (true, 75)]);
+                super::play(super::$journey, $scale, $margin, &[(true, 50), (true, 75)]);
             }
         })+
     };
 }
 
 journeys! {
-    failover: scale 30, planned false;
-    switchover: scale 30, planned true;
-    new_replica: scale 60, planned false;
-    rolling_update: scale 30, planned true;
-    drain: scale 30, planned false;
-    hibernation: scale 30, planned false;
-    backup_and_drill: scale 60, planned false;
-    restore: scale 60, planned false;
-    import: scale 60, planned false;
-    twin: scale 200, planned false;
-    rehearsal_and_upgrade: scale 100, planned true;
+    failover: scale 30, margin None;
+    switchover: scale 30, margin Some(5);
+    new_replica: scale 60, margin None;
+    rolling_update: scale 30, margin Some(5);
+    drain: scale 30, margin None;
+    hibernation: scale 30, margin None;
+    backup_and_drill: scale 60, margin None;
+    restore: scale 60, margin None;
+    import: scale 60, margin None;
+    twin: scale 200, margin None;
+    rehearsal_and_upgrade: scale 100, margin Some(5);
+    upgrade_by_log_backups: scale 100, margin Some(10);
+    one_replica: scale 100, margin None;
 }

@@ -44,6 +44,10 @@ pub enum State {
     Import(ImportPhase),
     ProductionIn(UpgradeStep),
     StageIn(UpgradeStep),
+    /// The same two, with a stage that follows log backups.
+    SourceOfBackupsIn(UpgradeStep),
+    RestoredStageIn(UpgradeStep),
+    OneReplica,
 }
 
 /// The reasons of condition `Imported`.
@@ -63,6 +67,8 @@ impl State {
             Self::Import(_) => ImportPhase::VARIANTS.iter().copied().map(Self::Import).collect(),
             Self::ProductionIn(_) => steps().map(Self::ProductionIn).collect(),
             Self::StageIn(_) => steps().map(Self::StageIn).collect(),
+            Self::SourceOfBackupsIn(_) => steps().map(Self::SourceOfBackupsIn).collect(),
+            Self::RestoredStageIn(_) => steps().map(Self::RestoredStageIn).collect(),
             other => vec![other],
         };
         Self::iter().flat_map(variants).collect()
@@ -71,7 +77,11 @@ impl State {
     pub fn allows(self, act: &Act) -> bool {
         let is_of_upgrade =
             matches!(act, Act::DeleteUpgrade | Act::AbortUpgrade) || act.needs_git();
-        !is_of_upgrade || matches!(self, Self::ProductionIn(_))
+        !is_of_upgrade || matches!(self, Self::ProductionIn(_) | Self::SourceOfBackupsIn(_))
+    }
+
+    fn follows_backups(self) -> bool {
+        matches!(self, Self::SourceOfBackupsIn(_) | Self::RestoredStageIn(_))
     }
 
     fn setup(self) -> Setup {
@@ -81,6 +91,10 @@ impl State {
         });
         let backup = recovery::setup(0).desired["spec"]["backup"].clone();
         match self {
+            Self::SourceOfBackupsIn(step) | Self::RestoredStageIn(step) => {
+                imports::joining(Self::ProductionIn(step).setup())
+            }
+            Self::OneReplica => Self::Running.setup().spec(crate::single::one_replica),
             Self::ProductionIn(_) | Self::StageIn(_) => setup.spec(|spec| {
                 spec["backup"] = backup;
                 spec["restoreFrom"] = json!({ "orCreate": true });
@@ -160,8 +174,12 @@ impl Scene {
         match state {
             State::Leader | State::Follower => Box::pin(Self::twins(state)).await,
             State::Import(phase) => Box::pin(Self::import(state, phase)).await,
-            State::ProductionIn(step) => Box::pin(Self::upgrade(state, step, SLOTS[0].0)).await,
-            State::StageIn(step) => Box::pin(Self::upgrade(state, step, SLOTS[1].0)).await,
+            State::ProductionIn(step) | State::SourceOfBackupsIn(step) => {
+                Box::pin(Self::upgrade(state, step, SLOTS[0].0)).await
+            }
+            State::StageIn(step) | State::RestoredStageIn(step) => {
+                Box::pin(Self::upgrade(state, step, SLOTS[1].0)).await
+            }
             _ => Box::pin(Self::alone(state)).await,
         }
     }
@@ -201,7 +219,7 @@ impl Scene {
         };
         scene.stage().change(|spec| state.change(spec));
         let reason = match state {
-            State::Running => "Healthy".into(),
+            State::Running | State::OneReplica => "Healthy".into(),
             State::Invalid => "InvalidSpec".into(),
             other => format!("{other:?}"),
         };
@@ -260,6 +278,9 @@ impl Scene {
         let [group_of_stage, upgrade] = &mut git.manifests;
         let retire = if step == UpgradeStep::Soaking { "Manual" } else { "Automatic" };
         upgrade["spec"]["approvals"] = json!({ "retire": retire });
+        if state.follows_backups() {
+            upgrade["spec"]["transport"] = "LogBackups".into();
+        }
         if step == UpgradeStep::Rehearsing {
             upgrade["spec"]["rehearsal"] = "First".into();
         }

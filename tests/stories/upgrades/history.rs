@@ -20,7 +20,7 @@ fn person(stage: &Stage) -> KubeSession {
 }
 
 /// Writes some rows. Returns a moment after that, and the rows that there were then.
-async fn moment_with_rows(stage: &Stage, number: i64) -> (Timestamp, BTreeSet<i64>) {
+pub async fn moment_with_rows(stage: &Stage, number: i64) -> (Timestamp, BTreeSet<i64>) {
     let user = printed::writer(stage, number, OWN_NAME);
     printed::writes(stage, 60).await;
     user.stop().await;
@@ -30,7 +30,7 @@ async fn moment_with_rows(stage: &Stage, number: i64) -> (Timestamp, BTreeSet<i6
     (moment, stage.ledger.rows(Told::Acknowledged))
 }
 
-async fn restored(
+pub async fn restored(
     stage: &Stage,
     group: &str,
     into: &str,

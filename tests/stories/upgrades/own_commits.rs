@@ -1,8 +1,8 @@
 //! SQL Server commits by itself behind the fence. Only the commit of a client keeps users on
 //! production.
 
-use super::{failure, told};
-use crate::stage::{Setup, Stage, clients::direct, seconds, upgrade::SCRIPT};
+use super::{failure, printed, told};
+use crate::stage::{Setup, Stage, budget, clients::direct, seconds, upgrade::SCRIPT};
 use serde_json::json;
 
 /// An administrator runs this behind the fence. Then production's primary crashes, and `Switch` is
@@ -58,4 +58,22 @@ async fn a_late_write_is_not_hidden_by_a_log_backup() {
     let sql = "INSERT INTO dbo.ledger (id) VALUES (-1); WAITFOR DELAY '00:00:01'; BACKUP LOG \
                orders TO DISK = N'NUL'";
     assert_eq!(failure(&after_a_crash(272, sql).await), "LateCommit");
+}
+
+/// The database's name leads this client to a secondary, which is then promoted.
+#[tokio::test(start_paused = true)]
+async fn a_session_that_outlasts_a_promotion_behind_the_fence_writes_nothing() {
+    budget(90_000);
+    let stage = printed::with_login(Setup::new(273));
+    printed::start(&stage).await;
+    let user = printed::writer(&stage, 2, printed::OWN_NAME);
+    let script = format!("{SCRIPT}WAITFOR DELAY '00:00:10';");
+    let [_, upgrade] = printed::begin(&stage, printed::of("orders"), &script).await;
+    printed::comes_to(&stage, &upgrade, "RunningScript").await;
+    stage.kill(&stage.primary());
+    assert_eq!(stage.is_over_within(seconds(240)).await, "Succeeded", "{}", told(&stage));
+    printed::writes(&stage, 10).await;
+    user.stop().await;
+    let reader = printed::client_of(&stage, "reader", "orders");
+    printed::reads_everything(&stage, &reader, "orders-v2").await;
 }

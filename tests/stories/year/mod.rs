@@ -69,6 +69,8 @@ enum Event {
     FollowerGoesBack,
     /// One of the acts of `states`. It follows every fifth event.
     Act,
+    /// It comes in the middle of some years.
+    OneReplica,
 }
 
 /// How often each thing has happened.
@@ -251,6 +253,7 @@ impl<'a> Year<'a> {
             Event::LeaderGoesBack => self.leader_goes_back().await,
             Event::FollowerGoesBack => self.follower_goes_back().await,
             Event::Act => self.act().await,
+            Event::OneReplica => self.one_replica().await,
         }
     }
 
@@ -285,6 +288,10 @@ impl<'a> Year<'a> {
             self.audit().await;
             if number % 5 == 2 {
                 Box::pin(self.happen(Event::Act)).await;
+                self.audit().await;
+            }
+            if number == EVENTS / 2 && self.twins.is_none() && self.seed.is_multiple_of(2) {
+                Box::pin(self.happen(Event::OneReplica)).await;
                 self.audit().await;
             }
         }

@@ -156,6 +156,27 @@ impl Year<'_> {
         run(stage, "ALTER AVAILABILITY GROUP [orders] ADD DATABASE [orders];").await;
     }
 
+    /// The group lives with one replica for a while, restarts like that, and grows again.
+    pub(super) async fn one_replica(&mut self) {
+        let stage = self.stage;
+        let usual = stage.spec();
+        let writer = stage.client(self.next(), seconds(1));
+        stage.change(|spec| {
+            let several = ["asynchronous", "requiredSynchronizedSecondariesToCommit"];
+            spec.as_object_mut().unwrap().retain(|field, _| !several.contains(&field.as_str()));
+            crate::single::one_replica(spec);
+        });
+        wait(stage, "one pod", |stage| stage.names_of("pods", &stage.name()).len() == 1).await;
+        wait(stage, "it is Ready", Stage::is_ready).await;
+        stage.kill(&stage.primary());
+        self.operator_update().await;
+        stage.pass(seconds(30)).await;
+        writer.stop().await;
+        super::audit(stage, self.next()).await;
+        self.note_moment().await;
+        stage.change(|spec| *spec = usual);
+    }
+
     /// A staged upgrade with a fault in it. If it succeeds, its manifest is applied again
     /// afterwards.
     pub(super) async fn upgrade(&mut self, keeps_name: bool) {
@@ -174,6 +195,15 @@ impl Year<'_> {
         let switch = if self.random.chance(40) { "Manual" } else { "Automatic" };
         upgrade["spec"]["approvals"] = json!({ "switch": switch });
         upgrade["spec"]["readOnly"]["maximumSeconds"] = 90.into();
+        if self.random.fork("transport").chance(50) {
+            upgrade["spec"]["transport"] = "LogBackups".into();
+            let copies_join = self.random.chance(80);
+            stage.host.faults().set(|it| {
+                it.restored_copies_join = copies_join;
+                it.adds_restored_databases = true;
+            });
+            self.count("UpgradeByLogBackups", 1);
+        }
         stage.plane.api.kubectl_apply(&upgrade).unwrap();
         stage.pass(self.random.between(seconds(1), seconds(40))).await;
         match self.random.below(3) {
