@@ -15,6 +15,7 @@ mod ground;
 mod group;
 mod install;
 mod ipv6;
+mod log_backups;
 mod long;
 mod manifests;
 mod network_policies;

@@ -11,7 +11,7 @@ use crate::{
 
 /// An example in the lab's size. Its groups get the label that the policies ask for, as the guide
 /// says.
-fn labelled(example: &str) -> String {
+pub(crate) fn labelled(example: &str) -> String {
     let size = r#"limits: {cpu: "2", "#;
     let example = with_the_stand_in(example).replace("limits: {", size);
     example.replace("  acceptEula:", "  metadata: {labels: {team: shop}}\n  acceptEula:")
@@ -98,6 +98,28 @@ fn the_example_of_an_upgrade_passes_and_so_does_the_failover_after_it() {
     let refusals = events.lines().filter(|line| line.contains("lab-strict-"));
     let unexpected: Vec<_> = refusals.filter(|line| !line.contains("[SwitchRefused]")).collect();
     assert!(unexpected.is_empty(), "{unexpected:#?}");
+}
+
+#[test]
+#[ignore = "needs the lab"]
+fn a_group_of_one_restarts_for_an_update_and_grows_to_three() {
+    let _namespace = Namespace::new(NAMESPACE);
+    let _quirk = Quirk::on("strict-policies");
+    apply(&labelled(include_str!("../../deploy/examples/one-replica.yaml")));
+    let alone = wait_for_condition(180, &GROUP, "Ready", "True");
+    assert_eq!(reason(&alone, "FailoverReady"), "SingleReplica");
+    let mut writer = Writer::start();
+    let before = pods();
+    patch(r#"{"image":"lab.local/sqlservr:next"}"#);
+    wait_for(240, "the update", &GROUP, |group| {
+        let is_done = ["Ready", "Updated"].iter().all(|kind| condition(group, kind) == "True");
+        (is_done && pods() != before).then_some(())
+    });
+    writer.wait_for_more("writes after the update");
+    patch(r#"{"synchronous":{"replicas":3}}"#);
+    wait_for_condition(240, &GROUP, "FailoverReady", "True");
+    let report = writer.check("an update of the only replica", "orders");
+    println!("longest time without writes: {:.1} s", longest_outage(&report));
 }
 
 #[test]

@@ -27,7 +27,7 @@ async fn own_copy(instances: &Instances, i: u32, value: &str) -> Result<String, 
     instances.text(i, &sql).await?.ok_or_else(|| format!("{value} is NULL"))
 }
 
-async fn last_commit(instances: &Instances, i: u32) -> Result<Lsn, String> {
+pub async fn last_commit(instances: &Instances, i: u32) -> Result<Lsn, String> {
     Lsn::new(&own_copy(instances, i, "CAST(ds.last_commit_lsn AS nvarchar(30))").await?)
         .map_err(|it| it.to_string())
 }
@@ -39,7 +39,7 @@ async fn log_since(instances: &Instances, i: u32, since: Lsn) -> Result<LogFacts
 }
 
 /// Gives ghost cleanup and Query Store something to do.
-async fn write(instances: &Instances, table: &str) -> Result<(), String> {
+pub async fn write(instances: &Instances, table: &str) -> Result<(), String> {
     let sql = format!(
         "USE [{SHOP}]; CREATE TABLE dbo.{table} (id int NOT NULL PRIMARY KEY);
 INSERT INTO dbo.{table} (id) VALUES (1), (2); DELETE FROM dbo.{table} WHERE id = 1;"
@@ -102,20 +102,26 @@ pub async fn truncated_start(instances: &Instances) -> Found {
     }
 }
 
-pub async fn basic_commit_quorum(instances: &Instances) -> Found {
-    let replica = |i: u32| {
-        format!(
-            "N'orders-{i}' WITH (ENDPOINT_URL = N'tcp://orders-{i}.orders-replicas.shop.svc:5022', \
-             AVAILABILITY_MODE = SYNCHRONOUS_COMMIT, FAILOVER_MODE = EXTERNAL)"
-        )
-    };
-    let create = format!(
+/// The clause for a synchronous replica that is not seeded.
+pub fn replica_clause(i: u32) -> String {
+    format!(
+        "N'orders-{i}' WITH (ENDPOINT_URL = N'tcp://orders-{i}.orders-replicas.shop.svc:5022', \
+         AVAILABILITY_MODE = SYNCHRONOUS_COMMIT, FAILOVER_MODE = EXTERNAL)"
+    )
+}
+
+/// Creates the basic group `small` with the first so many instances.
+pub fn create_basic(replicas: u32) -> String {
+    let replicas: Vec<_> = (0..replicas).map(replica_clause).collect();
+    format!(
         "CREATE AVAILABILITY GROUP [small] WITH (BASIC, CLUSTER_TYPE = EXTERNAL, \
-         AUTOMATED_BACKUP_PREFERENCE = PRIMARY) FOR REPLICA ON {}, {};",
-        replica(0),
-        replica(1)
-    );
-    instances.person(0, &create).await.map_err(said)?;
+         AUTOMATED_BACKUP_PREFERENCE = PRIMARY) FOR REPLICA ON {};",
+        replicas.join(", ")
+    )
+}
+
+pub async fn basic_commit_quorum(instances: &Instances) -> Found {
+    instances.person(0, &create_basic(2)).await.map_err(said)?;
     let set =
         "ALTER AVAILABILITY GROUP [small] SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 1);";
     let outcome = instances.person(0, set).await;

@@ -29,13 +29,13 @@ questions! { ABOUT_IMPORTS;
             => joins_during_restore;
 }
 
-const FULL: &str = "/exchange/more.bak";
-const TAIL: &str = "/exchange/more.trn";
+pub const FULL: &str = "/exchange/more.bak";
+pub const TAIL: &str = "/exchange/more.trn";
 const ADD: &str = "ALTER AVAILABILITY GROUP [orders] ADD DATABASE [more];";
 
 /// Restores these backups of a new database on each replica, and recovers it on the primary.
 /// Returns the version of the source.
-async fn restore(instances: &Instances, files: &[&str]) -> Result<String, String> {
+pub async fn restore(instances: &Instances, files: &[&str]) -> Result<String, String> {
     let source = if instances.has(3) { 3 } else { 0 };
     instances
         .person(source, "DROP DATABASE IF EXISTS [more]; CREATE DATABASE [more];")

@@ -184,7 +184,7 @@ impl Instances {
                 .await
                 .map_err(said)?;
         }
-        for name in [LINK, "orders", STAGE] {
+        for name in [LINK, "orders", STAGE, "small"] {
             let exists = format!(
                 "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = N'{name}')"
             );

@@ -22,6 +22,8 @@ mod identity;
 mod imports;
 mod instances;
 mod links;
+mod log_backups;
+mod lone;
 mod questions;
 mod regions;
 mod restored;
@@ -82,6 +84,7 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
     if has_older_build != Ok(true) {
         questions.splice(0..0, [first::FIRST, imports::ABOUT_IMPORTS]);
         questions.extend([encryption::ABOUT_KEYS, routing::ABOUT_ROUTING, agent::ABOUT_AGENT]);
+        questions.extend([log_backups::ABOUT_LOG_BACKUPS, lone::ABOUT_ONE_REPLICA]);
     }
     if azure::Container::given().is_none() {
         println!("The questions about Azure are left out, because no container is given.\n");

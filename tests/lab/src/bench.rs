@@ -87,15 +87,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
                 json!({"failovers": failovers::measure(layout, options, progress)?})
             }
             Part::Upgrades => {
-                let measure = |regions: &u8| {
-                    upgrades::measure(
-                        layout,
-                        *regions,
-                        options.runs,
-                        options.operator.as_deref(),
-                        progress,
-                    )
-                };
+                let measure = |regions: &u8| upgrades::measure(layout, *regions, options, progress);
                 json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
             }
             Part::Imports => json!({"imports": imports::measure(layout, options, progress)?}),

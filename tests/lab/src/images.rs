@@ -24,6 +24,9 @@ pub(crate) const STANDIN: &str = "lab.local/sqlservr:dev";
 /// The stand-in as the next cumulative update, for tests and a demo of updates.
 pub(crate) const NEWER: &str = "lab.local/sqlservr:next";
 const NEWER_VERSION: &str = "STANDIN_VERSION=16.0.4255.1";
+/// The stand-in as the next major version.
+pub(crate) const NEXT_MAJOR: &str = "lab.local/sqlservr:2025";
+const NEXT_MAJOR_VERSION: &str = "STANDIN_VERSION=17.0.1000.7";
 pub(crate) const LAB: &str = "lab.local/lab:dev";
 /// On real instances, FAILOVER was seen to take 1 to 3 s, and the stories draw a time from this
 /// range. The lab uses the middle, because its tests measure Quorate and not chance.
@@ -157,6 +160,7 @@ pub(crate) fn workspace(profile: Profile, progress: Progress) -> Result<Vec<Path
         Recipe::new(QUORATE, &quorate, "usr/local/bin/quorate"),
         server(STANDIN),
         server(NEWER),
+        server(NEXT_MAJOR),
         Recipe { writable: &["data"], ..Recipe::new(LAB, &lab, "lab") },
     ]
     .iter()
@@ -283,9 +287,12 @@ fn packed(recipe: &Recipe<'_>) -> Result<(Vec<u8>, String)> {
     let even = format!("STANDIN_FAILOVER_TAKES={}", FAILOVER_TAKES.as_millis());
     let mut variables = vec!["PATH=/usr/local/bin:/bin:/opt/mssql/bin:/"];
     variables.extend(
-        [even.as_str(), SCRIPTS].into_iter().filter(|_| [STANDIN, NEWER].contains(&recipe.name)),
+        [even.as_str(), SCRIPTS]
+            .into_iter()
+            .filter(|_| [STANDIN, NEWER, NEXT_MAJOR].contains(&recipe.name)),
     );
     variables.extend((recipe.name == NEWER).then_some(NEWER_VERSION));
+    variables.extend((recipe.name == NEXT_MAJOR).then_some(NEXT_MAJOR_VERSION));
     let program = format!("/{}", recipe.path);
     let entrypoint = [&[program.as_str()], recipe.arguments].concat();
     let config = json!({

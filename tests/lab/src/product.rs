@@ -31,8 +31,13 @@ pub(crate) fn load(layout: &Layout, image: &str, progress: Progress) -> Result<(
         cluster::needs(layout.region())?;
         return cluster::load(layout, file, progress);
     }
-    let server = [("sqlservr", images::STANDIN), ("sqlservr", images::NEWER)];
-    let names = [("quorate", images::QUORATE), server[0], server[1], ("lab", images::LAB)];
+    let names = [
+        ("quorate", images::QUORATE),
+        ("sqlservr", images::STANDIN),
+        ("sqlservr", images::NEWER),
+        ("sqlservr", images::NEXT_MAJOR),
+        ("lab", images::LAB),
+    ];
     let chosen: Vec<&str> = names
         .iter()
         .filter(|(short, long)| image == "all" || image == *short || image == *long)

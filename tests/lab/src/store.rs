@@ -55,7 +55,12 @@ pub(crate) fn offer(layout: &Layout, namespace: &str, progress: Progress) -> Res
     Ok(format!("{{endpoint: \"{HOST}:9000\", bucket: backups, secretName: {SECRET}}}"))
 }
 
-/// The same with Azurite.
+/// That `store`, as JSON.
+pub(crate) fn spec() -> serde_json::Value {
+    json!({"endpoint": format!("{HOST}:9000"), "bucket": "backups", "secretName": SECRET})
+}
+
+/// The same as [`offer`] with Azurite.
 pub(crate) fn offer_azure(layout: &Layout, namespace: &str, progress: Progress) -> Result<String> {
     let directory = layout.pki().join("azurite");
     pki::make_private(&directory, AZURE_HOST)?;

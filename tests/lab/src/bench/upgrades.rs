@@ -2,12 +2,11 @@
 //! the next run.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::median;
 use super::writes::{APPLICATION, Writes};
+use super::{Bench, median};
 use crate::cargo::Profile;
 use crate::demo_region::{exchange_cards, wait};
 use crate::demo_upgrade::{application, reaches};
@@ -15,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::product::SHOP;
 use crate::progress::Progress;
-use crate::{cluster, demo, images, kubectl, product};
+use crate::{cluster, demo, images, kubectl, product, source, store};
 
 const METHOD: &str = "Three replicas in each group, and a script of one statement. The old and \
                       the new version each insert a row every 20 ms from before the start, and \
@@ -24,28 +23,45 @@ const METHOD: &str = "Three replicas in each group, and a script of one statemen
 /// Seconds by the name of the part, and as `total`.
 type Parts = BTreeMap<String, f64>;
 
-/// Measures on a new lab. After an error the lab stays up.
+/// What a run adds to the specs of its stage and its upgrade.
+struct Variant {
+    group: Value,
+    transport: Option<&'static str>,
+}
+
+/// Measures on a new lab. After an error the lab stays up. In one region, this tree's operator then
+/// goes on with as many runs whose stage follows log backups.
 pub(super) fn measure(
     layout: &Layout,
     regions: u8,
-    runs: u16,
-    operator: Option<&Path>,
+    options: &Bench,
     progress: Progress,
 ) -> Result<Value> {
-    let mut all = Vec::new();
+    let operator = options.operator.as_deref();
+    let tries_backups = regions == 1 && operator.is_none();
+    let mut over_link = Vec::new();
+    let mut by_backups = Vec::new();
     cluster::down(layout, true, progress)?;
-    let up = if regions == 1 { cluster::up } else { cluster::up_with_twin };
+    let up = if regions == 1 { store::with_cluster } else { cluster::up_with_twin };
     demo::installed(layout, up, Profile::Optimized, progress, |east, progress| {
         let clusters: Vec<_> = cluster::running(east).collect();
         operator
             .into_iter()
             .try_for_each(|program| product::replace_operator(east, program, progress))?;
         progress.say(METHOD);
-        // An operator of format 2 takes SQL Server's own commits for a late writer, and rolls back.
-        let configuration = json!(operator.map(|_| json!({"standin.commits_by_itself": "0"})));
-        deploy(&clusters, 0, &configuration)?;
-        for version in 1..=runs {
-            deploy(&clusters, version, &configuration)?;
+        let group = if tries_backups {
+            store::offer(east, SHOP, progress)?;
+            json!({"configuration": source::switches(true), "backup": {"store": store::spec()}})
+        } else {
+            // An operator of format 2 takes SQL Server's own commits for a late writer.
+            json!({"configuration": operator.map(|_| json!({"standin.commits_by_itself": "0"}))})
+        };
+        let mut variant = Variant { group, transport: None };
+        deploy(&clusters, 0, &variant)?;
+        for version in 1..=options.runs * (1 + u16::from(tries_backups)) {
+            variant.transport = (version > options.runs).then_some("LogBackups");
+            deploy(&clusters, version, &variant)?;
+            let all = if variant.transport.is_some() { &mut by_backups } else { &mut over_link };
             all.push(run(east, version, progress)?);
             let upgrade = format!("rollingupgrade/shop-v{version}");
             clusters.iter().try_for_each(|layout| wait(layout, &upgrade, "condition=Succeeded"))?;
@@ -54,12 +70,24 @@ pub(super) fn measure(
         Ok(())
     })?;
     cluster::down(layout, true, progress)?;
+    let of_link = medians(&over_link);
+    progress.say(format!("upgrades in {regions} region(s), medians: {}", in_words(&of_link)));
+    let of_backups = tries_backups.then(|| {
+        let of_backups = medians(&by_backups);
+        progress.say(format!("with log backups, medians: {}", in_words(&of_backups)));
+        json!({"median_seconds": of_backups, "runs": by_backups})
+    });
+    Ok(json!({
+        "regions": regions, "method": METHOD, "median_seconds": of_link, "runs": over_link,
+        "log_backups": of_backups,
+    }))
+}
+
+fn medians(all: &[Parts]) -> Parts {
     let middle = |part: &String| {
         Some((part.clone(), median(all.iter().filter_map(|run| run.get(part).copied()).collect())?))
     };
-    let medians: Parts = all.iter().flat_map(Parts::keys).filter_map(middle).collect();
-    progress.say(format!("upgrades in {regions} region(s), medians: {}", in_words(&medians)));
-    Ok(json!({"regions": regions, "method": METHOD, "median_seconds": medians, "runs": all}))
+    all.iter().flat_map(Parts::keys).filter_map(middle).collect()
 }
 
 fn in_words(parts: &Parts) -> String {
@@ -79,7 +107,7 @@ fn object(api_version: &str, kind: &str, name: &str, field: &str, value: Value) 
 }
 
 /// Applies a version's group, application and upgrade in each cluster.
-fn deploy(clusters: &[Layout], version: u16, configuration: &Value) -> Result<()> {
+fn deploy(clusters: &[Layout], version: u16, variant: &Variant) -> Result<()> {
     for layout in clusters {
         let name = group(layout, version);
         let twin = clusters.iter().find(|other| other.region() != layout.region());
@@ -96,9 +124,9 @@ fn deploy(clusters: &[Layout], version: u16, configuration: &Value) -> Result<()
             "storage": {"size": "20Gi"}, "resources": {"requests": {"cpu": "50m", "memory": "4Gi"}, "limits": {"memory": "4Gi"}},
             "services": twin.is_some().then(|| json!({"twin": {"type": "LoadBalancer"}})), "twin": twin,
             "databases": (version == 0).then(|| json!([{"name": "orders"}])), "logins": (version == 0).then_some([owner]),
-            "configuration": configuration,
         });
         if let Some(fields) = spec.as_object_mut() {
+            fields.extend(variant.group.as_object().cloned().unwrap_or_default());
             fields.retain(|_, value| !value.is_null());
         }
         let mut items = vec![
@@ -106,7 +134,7 @@ fn deploy(clusters: &[Layout], version: u16, configuration: &Value) -> Result<()
             object("quorate.dev/v1alpha1", "AvailabilityGroup", &name, "spec", spec),
         ];
         if version > 0 {
-            items.extend(upgrade(layout, version));
+            items.extend(upgrade(layout, version, variant.transport));
         }
         product::apply_in_shop(
             layout,
@@ -122,15 +150,18 @@ fn deploy(clusters: &[Layout], version: u16, configuration: &Value) -> Result<()
     }
 }
 
-fn upgrade(layout: &Layout, version: u16) -> [Value; 2] {
+fn upgrade(layout: &Layout, version: u16, transport: Option<&str>) -> [Value; 2] {
     let name = format!("shop-v{version}");
     let slot = |version| json!({"availabilityGroup": group(layout, version), "endpoint": format!("shop-v{version}")});
-    let spec = json!({
+    let mut spec = json!({
         "production": slot(version - 1), "stage": slot(version), "traffic": {"service": "shop"},
         "script": {"configMap": {"name": name}},
         "verify": [{"database": "orders", "query": format!("SELECT COUNT(*) FROM dbo.invoice{version}"), "expect": "0"}],
         "approvals": {"start": "Manual"},
     });
+    if let Some((fields, transport)) = spec.as_object_mut().zip(transport) {
+        fields.insert("transport".into(), transport.into());
+    }
     let files = json!({"01.sql": format!("CREATE TABLE dbo.invoice{version} (id bigint NOT NULL \
                                           PRIMARY KEY);")});
     [

@@ -1,0 +1,47 @@
+//! Questions about a group of one replica.
+
+use crate::{
+    commits::{create_basic, replica_clause},
+    instances::{Instances, said},
+    questions::{Found, Question, answer, questions, restart, yes_or_no},
+};
+use futures::FutureExt;
+
+questions! { ABOUT_ONE_REPLICA;
+    "Is the only replica of a group promoted by FAILOVER after a restart, and can it then get \
+     another one?" yes,
+        "`src/policy/decide/failover/`; else a group of one stays closed after a restart" => lone_replica_returns;
+    "Can a basic group be created with one replica, and get the second later?" either,
+        "`src/api/parse/mod.rs` refuses one replica on Standard" => basic_group_grows;
+}
+
+async fn lone_replica_returns(instances: &Instances) -> Found {
+    for change in [
+        "SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 0)",
+        "REMOVE REPLICA ON N'orders-2'",
+        "REMOVE REPLICA ON N'orders-1'",
+    ] {
+        let sql = format!("ALTER AVAILABILITY GROUP [orders] {change};");
+        instances.person(0, &sql).await.map_err(said)?;
+    }
+    restart(instances, 0).await?;
+    let returned = async {
+        instances.failover(0, 2).await?.map_err(said)?;
+        instances.until(0, |state| state.role == "PRIMARY").await?;
+        let add =
+            format!("ALTER AVAILABILITY GROUP [orders] ADD REPLICA ON {};", replica_clause(1));
+        instances.person(0, &add).await.map_err(said)
+    };
+    let error = returned.await.err();
+    yes_or_no(error.is_none(), error.unwrap_or("no error".into()))
+}
+
+async fn basic_group_grows(instances: &Instances) -> Found {
+    let add = format!("ALTER AVAILABILITY GROUP [small] ADD REPLICA ON {};", replica_clause(1));
+    for sql in [create_basic(1), add] {
+        if let Err(error) = instances.person(0, &sql).await {
+            return answer(true, format!("no, {}", said(error)));
+        }
+    }
+    answer(true, "yes, at least in this edition")
+}
