@@ -32,6 +32,9 @@ async fn play(state: State, act: &Act) {
     if is_lost {
         return scene.admits_the_loss();
     }
+    if scene.has_doomed_the_only_copy(act) {
+        return Box::pin(scene.keeps_the_only_copy()).await;
+    }
     Box::pin(scene.recover(act)).await;
     Box::pin(scene.audit()).await;
 }

@@ -297,6 +297,10 @@ impl Scene {
 
     /// Returns whether the act itself has destroyed every copy.
     pub async fn act(&mut self, act: &Act) -> bool {
+        if self.state == State::OneReplica && *act == Act::RestoreOneVolume {
+            // Whoever restores the only volume gives up what was written since the snapshot.
+            self.writer.take().unwrap().stop().await;
+        }
         if !act.needs_git() {
             return act.on(self.stage(), &self.group).await;
         }
@@ -354,6 +358,22 @@ impl Scene {
         if let Some(why) = stage.hides_a_risk(&self.group).or_else(|| stage.upgrade_misleads()) {
             stage.fail(&why);
         }
+    }
+
+    /// Whether the act has deleted the claim of the only copy, which nothing can take back.
+    pub fn has_doomed_the_only_copy(&self, act: &Act) -> bool {
+        self.state == State::OneReplica && matches!(act, Act::DeleteOneClaim | Act::DeleteAllClaims)
+    }
+
+    /// The person follows the status, and the pod stays until its data is saved.
+    pub async fn keeps_the_only_copy(mut self) {
+        let writer = self.writer.take().unwrap();
+        let stage = self.stage();
+        tend_volumes(stage, &self.group);
+        stage.pass(seconds(90)).await;
+        stage.check(stage.message("Ready").contains("save that data"), "the risk is not named");
+        writer.stop().await;
+        stage.accounts().await;
     }
 
     pub fn admits_the_loss(&self) {
