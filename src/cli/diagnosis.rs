@@ -141,6 +141,9 @@ fn restore(group: &AvailabilityGroup, status: &AvailabilityGroupStatus, now: Tim
     let problem = problem.map_or_else(String::new, |it| format!("; {}", it.reason));
     match until {
         Some(until) => format!("up to {}{problem}", ago(until.0, now)),
+        None if status.backup.as_ref().is_some_and(|it| it.recoverable_from.is_some()) => {
+            format!("NOT EVERY database has a known restore point{problem}")
+        }
         None => format!("NO restore point is known{problem}"),
     }
 }

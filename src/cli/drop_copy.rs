@@ -37,7 +37,7 @@ pub async fn drop_copy(
     let phrase = format!("I accept data loss in {database}");
     // An entry with `restoreFrom` proves neither a restore, nor that nobody has written since.
     let known = match is_listed {
-        true => format!("{database} is dropped with everything that was written to it."),
+        true => format!("{database} will be dropped with everything that was written to it."),
         false => format!("spec.databases does not show that {database} is a restored copy."),
     };
     if accept(&known, &phrase)? != phrase {

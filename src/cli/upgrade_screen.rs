@@ -104,8 +104,10 @@ fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
         return Some(format!("over, after {} s", window.seconds));
     }
     let lasting = now.duration_since(window.since.as_ref()?.0).as_secs().max(0);
+    let is_closing = names::step(upgrade) == UpgradeStep::ReadOnly;
     Some(format!(
-        "USERS CANNOT {}, for {lasting} s now; {} s are left until it rolls back",
+        "USERS {} {}, for {lasting} s now; {} s are left until it rolls back",
+        if is_closing { "MAY NO LONGER BE ABLE TO" } else { "CANNOT" },
         if status.downtime { "READ OR WRITE" } else { "WRITE" },
         (allowed - lasting).max(0)
     ))

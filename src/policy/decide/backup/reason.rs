@@ -115,9 +115,9 @@ reasons! {
         "Nothing for a new group. After a disaster, check `store.path`, which defaults to the \
          namespace.";
     RestoreLeftOver: Warning [],
-        "A database was removed from the spec during its restore.",
+        "A database was removed from the spec during its restore, or its upgrade was deleted.",
         "Nothing.",
-        "Drop it; or recover it, if it is a lost twin's copy.";
+        "Drop it; or recover it, if it is a lost twin's copy. Another upgrade goes on with it.";
     Restoring: Note [],
         "An import is reading headers, or restoring full and differential backups.",
         "Runs Job `<name>-import`.",

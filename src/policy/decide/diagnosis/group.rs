@@ -190,10 +190,10 @@ fn for_lost_volumes(view: &View<'_>) -> Vec<Remedy> {
         return vec![Remedy::by_hand("no replica has a database; bring the former volumes back")];
     }
     let restore = Remedy::by_hand(
-        "no replica has a database; delete the group and its new PVCs, and apply it again with \
-         spec.restoreFrom, which loses what no backup has",
+        "no replica has a database; unless the former volumes are left, delete the group and its \
+         new PVCs, and apply it again with spec.restoreFrom: {}, which loses what no backup has",
     );
-    vec![restore, old_volumes().only_if("they are left")]
+    vec![restore, old_volumes().only_if("they still exist")]
 }
 
 /// An election needs more voters if the spec asks for commit quorum 0, which may be in force.

@@ -85,6 +85,14 @@ fn of_refused(view: &View<'_>, name: &ReplicaName, error: &str) -> Remedy {
             format!("raise quota {quota}"),
             kubectl(view, &format!("edit resourcequota {quota}")),
         ),
+        // The words of the LimitRanger admission plugin.
+        None if ["usage per Container is", "usage per Pod is"]
+            .iter()
+            .any(|it| error.contains(it)) =>
+        {
+            let action = format!("widen the LimitRange that refuses {name}");
+            Remedy::command(action, kubectl(view, "edit limitrange"))
+        }
         None => {
             Remedy::by_hand(format!("exempt {name} from the policy or webhook that refuses it"))
         }

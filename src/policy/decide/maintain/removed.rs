@@ -70,7 +70,7 @@ pub fn in_words<'a>(
     let remedy = match view.observation.replicas.keys().find(is_online) {
         _ if is_online(&primary) => format!(
             "run ALTER AVAILABILITY GROUP {} ADD DATABASE {} on {primary}; its old copies on {} \
-             then join, or are dropped and reseeded",
+             then join, or are dropped and reseeded; with a commit quorum, writes wait for that",
             view.observation.group.name.quoted(),
             name.quoted(),
             list(with_copies(view, name))?

@@ -412,7 +412,8 @@ reasons! {
     LoginMissing: Note [],
         "A specified login is not on every replica yet.",
         "Retries.",
-        "Create the named database, or the Secret with a password that meets the policy.";
+        "Create what the message names as missing: the Secret, with a password that meets the \
+         policy, or a database.";
     LoginsDiffer: Warning [],
         "A login's SID differs between a replica and the primary.",
         "Nothing. A failover to that replica would orphan the login's database users.",

@@ -465,6 +465,11 @@ impl Participant {
         self.twin.as_ref().is_none_or(|twin| twin.leads)
     }
 
+    /// What it is for its clients while it is fenced.
+    pub fn fenced_state(&self) -> &'static str {
+        if self.serves_reads_when_fenced() { "read-only" } else { "down for reads and writes" }
+    }
+
     /// The databases of its group, as its primary has them.
     pub fn group_databases(&self) -> BTreeSet<DatabaseName> {
         let all = self.primary_facts().into_iter().flat_map(|facts| &facts.databases);

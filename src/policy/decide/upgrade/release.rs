@@ -111,8 +111,9 @@ pub fn switch(
 ) -> Plan {
     if !view.record.allows(Approval::Switch) {
         let message = format!(
-            "verified; to route users to the stage, {}; production is read-only meanwhile",
-            view.ask(Approval::Switch)
+            "verified; to route users to the stage, {}; production is {} meanwhile",
+            view.ask(Approval::Switch),
+            view.production.fenced_state()
         );
         let opens = stage_fence::admit(view, StageState::Open, Reason::Switching);
         return opens.unwrap_or_else(|| view.wait(Reason::AwaitingApproval, message));

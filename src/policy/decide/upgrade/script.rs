@@ -279,8 +279,9 @@ fn failed(view: &UpgradeView<'_>, words: &str) -> Plan {
 
 fn paused(view: &UpgradeView<'_>, words: &str) -> String {
     let limit = utc(view.read_only_since() + view.observation.desired.read_only_limit());
+    let state = view.production.fenced_state();
     format!(
-        "{words}; production stays read-only until {limit} at most: finish the script on the \
+        "{words}; production stays {state} until {limit} at most: finish the script on the \
          stage as sa, then add Script to spec.approved; or set spec.abort"
     )
 }
