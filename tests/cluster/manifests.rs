@@ -52,9 +52,15 @@ fn refused(manifest: &Value, field: &str) {
 fn what_cannot_be_is_refused_with_the_name_of_the_field() {
     definitions();
     let _namespace = Namespace::new(NAMESPACE);
+    let alone = |field: &str, value: Value| {
+        let mut group = with("synchronous/replicas", json!(1));
+        group["spec"][field] = value;
+        group
+    };
     for (field, manifest) in [
         ("spec.acceptEula", with("acceptEula", json!(false))),
-        ("spec.synchronous.replicas", with("synchronous/replicas", json!(1))),
+        ("spec.synchronous.replicas", alone("edition", json!("Standard"))),
+        ("spec.configurationOnly.replicas", alone("configurationOnly", json!({ "replicas": 1 }))),
         ("spec.synchronous.replicas", with("synchronous/replicas", json!(0))),
         ("spec.synchronous.replicas", with("synchronous/replicas", json!(10))),
         ("spec.configurationOnly.replicas", with("configurationOnly", json!({ "replicas": 2 }))),
