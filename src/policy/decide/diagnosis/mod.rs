@@ -97,6 +97,13 @@ fn prescribe(diagnosis: &mut Diagnosis, remedies: Vec<Remedy>) {
 }
 
 fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
+    // A primary that reports an error of its own may go on taking commits.
+    let is_open = view.primary_facts().is_some_and(|facts| {
+        facts.databases.values().all(|it| !it.in_group || it.state == "ONLINE")
+    });
+    if available.reason == Reason::PrimaryUnhealthy && view.primary_serves() && is_open {
+        return None;
+    }
     available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed_stage(view))
 }
 
