@@ -117,10 +117,13 @@ async fn an_asynchronous_replica_that_is_away_is_given_up_before_writes_stop_and
 #[tokio::test(start_paused = true)]
 async fn an_asynchronous_replica_with_blocked_redo_stays_out_until_the_log_is_freed() {
     budget(150_000);
-    let setup = Setup::new(11_008).spec(|spec| spec["asynchronous"] = json!({ "replicas": 1 }));
+    // The switch blocks redo on every secondary, so this is the only one.
+    let setup = Setup::new(11_008).spec(|spec| {
+        spec["synchronous"]["replicas"] = 1.into();
+        spec["asynchronous"] = json!({ "replicas": 1 });
+    });
     let stage = Stage::ready(setup).await;
-    let instance = stage.host.server("orders-a-0").unwrap().instance.clone();
-    instance.faults().set(|it| it.redo_rate = Some(0));
+    stage.host.faults().set(|it| it.redo_rate = Some(0));
     for _ in 0..14 {
         write_log(&stage, GIB).await;
         back_up_log(&stage).await;
