@@ -294,7 +294,7 @@ spec:
               Start with: kubectl quorate status -n {{ $labels.namespace }}
             runbook_url: docs/guides/alerts.md#quorateupgradeawaitsapproval
         - alert: QuorateWarning
-          expr: max by (namespace, group, reason) (quorate_group_warning)
+          expr: max by (namespace, group, reason) (quorate_group_warning{reason!="SingleReplica"})
           for: 1h
           labels: {severity: warning}
           annotations:

@@ -110,6 +110,7 @@ tests:
     input_series:
       - {series: 'quorate_group_condition{namespace="shop", group="orders", type="Ready", reason="Suspended"}', values: '0x90'}
       - {series: 'quorate_group_warning{namespace="shop", group="orders", reason="LogBackupOverdue"}', values: '1x90'}
+      - {series: 'quorate_group_warning{namespace="shop", group="one", reason="SingleReplica"}', values: '1x90'}
       - {series: 'quorate_replica_connected{namespace="shop", group="orders", replica="orders-0"}', values: '1x90'}
       # The last one is not ours.
       - {series: 'kubelet_volume_stats_capacity_bytes{namespace="shop", persistentvolumeclaim="data-orders-0"}', values: '100x90'}
