@@ -3,9 +3,12 @@
 
 use super::{KubeSession, cluster::Cluster, status::replica};
 use crate::{
-    api::{AvailabilityGroup, v1alpha1::status::FenceStatus},
+    api::{
+        AvailabilityGroup,
+        v1alpha1::status::{AvailabilityGroupStatus, FenceStatus},
+    },
     decide::Reason,
-    model::status::ReplicaStatus,
+    model::{SecondaryConnections, status::ReplicaStatus},
     resources,
     sql::{Secret, password_on, statement::name},
 };
@@ -67,11 +70,28 @@ pub(super) async fn admin_secret(session: &KubeSession, name: &str) -> Result<Se
     Ok(Secret::new(admin))
 }
 
+/// Whether the group is meant to have one. A status that does not tell is no reason to refuse.
+fn has_readable_secondaries(status: &AvailabilityGroupStatus) -> bool {
+    let refuses_readers = status.effective.as_ref().is_some_and(|effective| {
+        effective.secondary_connections == SecondaryConnections::No.to_string()
+    });
+    !refuses_readers && status.replicas.len() != 1
+}
+
 /// The pod of the primary, or with `read` that of a synchronized secondary.
 pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     let name = group.name_any();
     let namespace = group.namespace().unwrap_or_default();
     let status = group.status.clone().unwrap_or_default();
+    let to_read = match (&status.primary, has_readable_secondaries(&status)) {
+        (Some(primary), false) => format!("To read on the primary, add --on {primary}"),
+        _ => "To read, add --read".into(),
+    };
+    if read && !has_readable_secondaries(&status) {
+        return Err(format!(
+            "{name} has no secondary that takes readers. To fix: leave out --read"
+        ));
+    }
     if read {
         let is_readable = |replica: &&ReplicaStatus| {
             let holds_data = replica.mode.as_deref() != Some("ConfigurationOnly");
@@ -92,7 +112,7 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     if status.election.as_ref().and_then(|it| it.role).is_some_and(|role| role.replaced) {
         return Err(format!(
             "writes to the primary of {name} may be lost, because its users are on another \
-             version. To read, add --read"
+             version. {to_read}"
         ));
     }
     if let Some(upgrade) = status
@@ -101,7 +121,7 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     {
         return Err(format!(
             "writes to the primary of {name} may be lost, because RollingUpgrade {} replaces this \
-             group. To read, add --read",
+             group. {to_read}",
             upgrade.name
         ));
     }
@@ -114,7 +134,7 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     if is_superseded || status.conditions.iter().any(|it| it.reason == Reason::ReadOnly.as_str()) {
         return Err(format!(
             "writes to the primary of {name} may be lost, because this group is fenced. To see \
-             why: kubectl quorate why {name} -n {namespace}. To read, add --read"
+             why: kubectl quorate why {name} -n {namespace}. {to_read}"
         ));
     }
     status.primary.ok_or_else(|| {

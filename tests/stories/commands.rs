@@ -317,6 +317,24 @@ async fn queries_go_to_the_primary_or_to_a_synchronized_secondary() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_fenced_group_names_a_way_to_read_that_it_has() {
+    let stage = Stage::ready(Setup::new(974)).await;
+    let refusal = |replicas: usize, connections: &str, read: bool| {
+        let mut group = stage.group().as_ref().clone();
+        let status = &mut group["status"];
+        status["conditions"][0]["reason"] = "ReadOnly".into();
+        status["effective"]["secondaryConnections"] = connections.into();
+        status["replicas"].as_array_mut().unwrap().truncate(replicas);
+        pod(&serde_json::from_value(group).unwrap(), read).unwrap_err()
+    };
+    assert!(refusal(3, "All", false).ends_with("add --read"));
+    for (replicas, connections) in [(1, "All"), (2, "No")] {
+        assert!(refusal(replicas, connections, false).ends_with("add --on orders-0"));
+        assert!(refusal(replicas, connections, true).ends_with("leave out --read"));
+    }
+}
+
 /// Every value of the Secrets in the namespace, plain and as base64.
 fn secrets(stage: &Stage) -> Vec<String> {
     let mut found = Vec::new();
