@@ -834,7 +834,7 @@ spec:
                         type: array
                     type: object
                   replicas:
-                    description: Number of replicas. Synchronous and asynchronous ones together are 2 to 9.
+                    description: Number of replicas. Synchronous and asynchronous ones together are 1 to 9.
                     format: int32
                     type: integer
                     x-kubernetes-validations:
@@ -4738,7 +4738,7 @@ spec:
                         type: array
                     type: object
                   replicas:
-                    description: Number of replicas. Synchronous and asynchronous ones together are 2 to 9.
+                    description: Number of replicas. Synchronous and asynchronous ones together are 1 to 9.
                     format: int32
                     type: integer
                     x-kubernetes-validations:

@@ -163,8 +163,8 @@ fn routing(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Option<Ro
     validator.require(
         is_readable,
         "spec.readOnlyRouting",
-        "needs a readable synchronous secondary, so neither edition Standard nor \
-         secondaryConnections No",
+        "needs a readable synchronous secondary, so neither edition Standard, nor \
+         secondaryConnections No, nor a single synchronous replica",
         "change that, or remove it",
     );
     let address = routing.address.as_deref().unwrap_or_default().trim().to_lowercase();

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct DataReplicas {
-    /// Number of replicas. Synchronous and asynchronous ones together are 2 to 9.
+    /// Number of replicas. Synchronous and asynchronous ones together are 1 to 9.
     #[x_kube(validation = Rule::new("self >= 0").message("replicas must not be negative"))]
     pub replicas: i32,
     /// Volumes of these replicas. Default: `spec.storage`.

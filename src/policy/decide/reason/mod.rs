@@ -221,7 +221,7 @@ reasons! {
         "Restarts them afterwards.",
         "Wait for that operation, or end it.";
     Updating: Note [],
-        "Pods are getting the new image and settings, one at a time. The group stays available.",
+        "Pods are getting the new image and settings, one at a time.",
         "Restarts the next pod once the group has been healthy for 30 s. Switches over before \
          restarting the primary.",
         "Wait. If a pod or check cannot start, fix the reported cause; Quorate then replaces the \

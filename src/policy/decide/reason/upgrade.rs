@@ -188,15 +188,15 @@ super::reasons! {
         "The region running the upgrade is unreachable.",
         "Waits; does not fail over.",
         "If that region is lost, force a failover to the named group. See \
-         `docs/guides/upgrades.md`, \"A region is lost\".";
+         `docs/guides/upgrades-two-regions.md`, \"A region is lost\".";
     RegionLost: Warning [],
         "An administrator promoted a twin or a `spec.geo` copy during the upgrade.",
         "Ends the upgrade in both clusters, with users on the promoted version.",
-        "See `docs/guides/upgrades.md`, \"A region is lost\".";
+        "See `docs/guides/upgrades-two-regions.md`, \"A region is lost\".";
     Deprecated: Warning [],
         "`spec.geo` is deprecated (event only).",
         "Still honors the field.",
-        "Use twins for the next upgrade: see `docs/guides/upgrades.md`, \"Two regions\".";
+        "Use twins for the next upgrade: see `docs/guides/upgrades-two-regions.md`.";
     RollingBack: Note [],
         "Production becomes writable again.",
         "Closes the stage, then lifts production's fence.";
