@@ -10,14 +10,25 @@ mod scene;
 
 use crate::stage::{budget, in_a_world_of_its_own};
 use acts::Act;
+use quorate::decide::observation::upgrade::UpgradeStep;
 use scene::{Scene, State};
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     time::Instant,
 };
 
-/// So many cases are played before a merge.
-const SAMPLE: usize = 6;
+/// The cases that are played before a merge. They are named, so that a new state or act changes
+/// neither them nor their cost.
+fn sample() -> [(State, Act); 6] {
+    [
+        (State::Running, Act::DeleteOneClaim),
+        (State::OneReplica, Act::DeleteAndApply),
+        (State::ProductionIn(UpgradeStep::Seeding), Act::Remove("restoreFrom".into())),
+        (State::ProductionIn(UpgradeStep::Succeeded), Act::RevertCommit),
+        (State::SourceOfBackupsIn(UpgradeStep::Synchronizing), Act::DeleteUpgrade),
+        (State::RestoredStageIn(UpgradeStep::Seeding), Act::DeleteAndApply),
+    ]
+}
 
 fn cases() -> Vec<(State, Act)> {
     let acts =
@@ -67,8 +78,7 @@ fn a_sample_of_acts_in_states_loses_nothing() {
         return play_all(all.into_iter().filter(is_chosen));
     }
     budget(380_000);
-    let step = all.len() / SAMPLE + 1;
-    play_all(all.into_iter().skip(2).step_by(step));
+    play_all(sample().into_iter());
 }
 
 /// Tests that share the cases, so that none comes near the time limit of a test.
