@@ -162,7 +162,8 @@ impl Year<'_> {
         let usual = stage.spec();
         let writer = stage.client(self.next(), seconds(1));
         stage.change(|spec| {
-            let several = ["asynchronous", "requiredSynchronizedSecondariesToCommit"];
+            let several =
+                ["asynchronous", "readOnlyRouting", "requiredSynchronizedSecondariesToCommit"];
             spec.as_object_mut().unwrap().retain(|field, _| !several.contains(&field.as_str()));
             crate::single::one_replica(spec);
         });
