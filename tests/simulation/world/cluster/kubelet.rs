@@ -255,7 +255,7 @@ impl Worker {
             match self.pod() {
                 None => return End::PodGone,
                 // A restored etcd has an older status.
-                Some(pod) if !is_reported(&pod, &self.container) => {
+                Some(pod) if !is_reported(&pod, &self.container, started) => {
                     report(self.cluster.api(), &self.container, &Phase::Running { started });
                     continue;
                 }

@@ -24,9 +24,10 @@ pub fn is_over(pod: &Value) -> bool {
     matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"))
 }
 
-/// Whether the status of a pod names this container.
-pub fn is_reported(pod: &Value, container: &Container) -> bool {
-    pod["status"]["containerStatuses"][0]["containerID"] == container_id(container)
+/// Whether the status of a pod names this running container, and knows that it has started.
+pub fn is_reported(pod: &Value, container: &Container, started: bool) -> bool {
+    let status = &pod["status"]["containerStatuses"][0];
+    status["containerID"] == container_id(container) && (status["started"] == true || !started)
 }
 
 fn container_id(container: &Container) -> String {
