@@ -104,7 +104,15 @@ fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
     if available.reason == Reason::PrimaryUnhealthy && view.primary_serves() && is_open {
         return None;
     }
-    available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed_stage(view))
+    let is_closed = is_closed_stage(view) || has_only_restoring_databases(view);
+    available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed)
+}
+
+/// As on a stage that followed log backups until its upgrade ended without a switch.
+fn has_only_restoring_databases(view: &View<'_>) -> bool {
+    view.primary_facts().is_some_and(|facts| {
+        !facts.databases.is_empty() && facts.databases.values().all(|it| it.state == "RESTORING")
+    })
 }
 
 /// A stage has a primary, but admits clients only once its upgrade has opened it.
@@ -116,6 +124,9 @@ fn is_closed_stage(view: &View<'_>) -> bool {
 }
 
 fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> Option<bool> {
+    if has_only_restoring_databases(view) {
+        return Some(false);
+    }
     if is_closed_stage(view) {
         let fence = view.observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
         if !fence.is_some_and(|fence| fence.state == StageState::ReadOnly) {

@@ -89,7 +89,7 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
     let Some((lent, _)) = stage.answering().filter(|(_, facts)| fits(facts)).last() else {
         return waits("no stage secondary is reachable".into());
     };
-    let message = format!("rehearsing the script on {lent}");
+    let message = format!("rehearsing on {lent}");
     let script = inputs.script.clone();
     let subject = subject(inputs);
     let timeout = inputs.desired.script_time.as_secs();

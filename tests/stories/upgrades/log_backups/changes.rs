@@ -39,6 +39,18 @@ async fn a_stage_that_is_scaled_meanwhile_holds_the_start_and_not_production() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_stage_of_a_deleted_upgrade_says_that_its_copies_take_no_client() {
+    let (stage, _bucket, _) = prepared(setup(11_265)).await;
+    stage.plane.api.remove("person", "rollingupgrades", "shop", "orders-v2", None);
+    stage.pass(seconds(20)).await;
+    let status = stage.object_of("orders-v2")["status"].clone();
+    assert_eq!(status["role"], "Retired");
+    assert!(status["warnings"].to_string().contains("RestoreLeftOver"), "{status:#}");
+    assert_eq!(status["diagnosis"]["canWrite"], false, "{status:#}");
+    assert_eq!(status["diagnosis"]["canRead"], false, "{status:#}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rehearsal_that_is_cancelled_during_the_conversion_begins_again() {
     budget(200_000);
     let (stage, _bucket) =
