@@ -103,9 +103,9 @@ async fn sequence(seed: u64) {
     stage.pass(seconds(15)).await;
     play.orphans.iter().for_each(|orphan| stage.host.kill_orphan(orphan));
     stage.pass(seconds(20)).await;
-    if stage.message("FailoverBlocked").contains("Planned Failover") {
-        let other = stage.replicas().into_iter().find(|pod| stage.election()["primary"] != **pod);
-        stage.ask("by-hand", &other.unwrap());
+    if stage.message("Ready").contains("`kubectl quorate failover orders -n shop`") {
+        let spec = json!({ "availabilityGroup": "orders", "mode": "Planned" });
+        stage.with(("quorate.dev/v1alpha1", "Failover"), ("shop", "by-hand"), ("spec", spec));
     }
     stage.ends_well(seconds(420), writers).await;
 }

@@ -16,16 +16,16 @@ DROP DATABASE [orders];";
 pub async fn drop_blocking_copy(stage: &Stage) {
     let has_rejoined =
         |pod: &str| stage.events("RejoiningFromScratch").iter().any(|event| event.starts_with(pod));
-    drop_named_copy(stage, has_rejoined).await;
+    drop_named_copy(stage, &stage.name(), has_rejoined).await;
 }
 
-/// The same for any replica on which the story expects an old copy.
-pub async fn drop_named_copy(stage: &Stage, is_expected: impl Fn(&str) -> bool) {
+/// The same for any replica of a group on which the story expects an old copy.
+pub async fn drop_named_copy(stage: &Stage, group: &str, is_expected: impl Fn(&str) -> bool) {
     let is_named = |pod: &String| {
         let words = format!("these copies are not in the group: orders on {pod}.");
-        stage.message("Ready").contains(&words) && is_expected(pod)
+        stage.message_of(group, "Ready").contains(&words) && is_expected(pod)
     };
-    let Some(pod) = stage.replicas().into_iter().find(is_named) else { return };
+    let Some(pod) = stage.names_of("pods", group).into_iter().find(is_named) else { return };
     stage.pass(seconds(120)).await;
     if is_named(&pod) {
         let answer = stage.connection("dba", &direct(&pod)).in_master().run(DROP).await;

@@ -305,7 +305,11 @@ impl Stage {
 
     /// The message of a condition of the group.
     pub fn message(&self, kind: &str) -> String {
-        let group = self.group();
+        self.message_of(&self.name(), kind)
+    }
+
+    pub fn message_of(&self, group: &str, kind: &str) -> String {
+        let group = self.object_of(group);
         let conditions = group["status"]["conditions"].as_array().into_iter().flatten();
         let mut found = conditions.filter(|condition| condition["type"] == kind);
         found.find_map(|condition| condition["message"].as_str()).unwrap_or_default().into()

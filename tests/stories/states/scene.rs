@@ -418,7 +418,7 @@ impl Scene {
             let has_returned = |pod: &str| {
                 *act == Act::ScaleDown && pod.ends_with("-2") || *act == Act::RestoreOneVolume
             };
-            Box::pin(dba::drop_named_copy(stage, has_returned)).await;
+            Box::pin(dba::drop_named_copy(stage, &self.group, has_returned)).await;
         }
     }
 

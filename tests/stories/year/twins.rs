@@ -50,7 +50,7 @@ impl<'a> Year<'a> {
         let is_over = || twins.is_following(follower) || asks();
         follower.pass(seconds(20)).await;
         twins.until("it follows, or asks a person", 600, || is_over() || has_old_copy()).await;
-        Box::pin(dba::drop_named_copy(follower, |_| true)).await;
+        Box::pin(dba::drop_named_copy(follower, &follower.name(), |_| true)).await;
         twins.until("it follows, or asks a person", 600, is_over).await;
         if asks() {
             let request = format!("follow-{}", self.next());
