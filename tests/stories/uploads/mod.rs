@@ -209,14 +209,18 @@ async fn what_cannot_be_imported_is_refused_with_a_remedy_and_leaves_nothing() {
 async fn a_command_that_is_killed_leaves_nothing_or_a_whole_database() {
     let stage = slow_group(5_753).await;
     let laptop = with_backup(&stage).await;
-    for after in [1, 4, 8] {
+    for after in [1, 4, 8, 11] {
         assert!(timeout(seconds(after), laptop.import(FILE, None)).await.is_err());
         assert!(!has_only(&stage, &[]));
         stage.until("nothing is left", seconds(90), |stage| has_only(stage, &[])).await;
         assert_eq!(listed(&stage), ["orders"]);
     }
-    for after in [8, 12] {
-        assert!(timeout(seconds(after), laptop.import(FILE, None)).await.is_err());
+    assert!(timeout(seconds(8), laptop.import(FILE, None)).await.is_err());
+    let seeding = stage.until("it is listed", seconds(60), |stage| listed(stage).len() == 2);
+    tokio::select! {
+        biased;
+        _ = seeding => {}
+        ended = laptop.import(FILE, None) => panic!("it has ended before: {ended:?}"),
     }
     assert!(laptop.import(FILE, None).await.unwrap().contains("An earlier run"));
     has_rows_everywhere(&stage, "sales", 1).await;
