@@ -70,7 +70,7 @@ pub(super) async fn admin_secret(session: &KubeSession, name: &str) -> Result<Se
     Ok(Secret::new(admin))
 }
 
-/// Whether the group is meant to have one. A status that does not tell is no reason to refuse.
+/// Whether the spec lets a secondary take readers. True if the status does not tell.
 fn has_readable_secondaries(status: &AvailabilityGroupStatus) -> bool {
     let refuses_readers = status.effective.as_ref().is_some_and(|effective| {
         effective.secondary_connections == SecondaryConnections::No.to_string()
@@ -83,11 +83,8 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     let name = group.name_any();
     let namespace = group.namespace().unwrap_or_default();
     let status = group.status.clone().unwrap_or_default();
-    let to_read = match (&status.primary, has_readable_secondaries(&status)) {
-        (Some(primary), false) => format!("To read on the primary, add --on {primary}"),
-        _ => "To read, add --read".into(),
-    };
-    if read && !has_readable_secondaries(&status) {
+    let takes_readers = has_readable_secondaries(&status);
+    if read && !takes_readers {
         return Err(format!(
             "{name} has no secondary that takes readers. To fix: leave out --read"
         ));
@@ -108,6 +105,10 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
             )
         });
     }
+    let to_read = match &status.primary {
+        Some(primary) if !takes_readers => format!("To read on the primary, add --on {primary}"),
+        _ => "To read, add --read".into(),
+    };
     // The trigger that keeps writers out lets this login in.
     if status.election.as_ref().and_then(|it| it.role).is_some_and(|role| role.replaced) {
         return Err(format!(
