@@ -20,6 +20,7 @@ const STAMP: &str = "/metadata/annotations/quorate.dev~1applied";
 
 const GROUP: &str = "/metadata/labels/quorate.dev~1group";
 const INSTANCE: &str = "app.kubernetes.io/instance";
+const OWNER: &str = "/metadata/ownerReferences/0/uid";
 const SELECTOR: &str = "/spec/selector";
 const VERSION: &str = "/metadata/resourceVersion";
 
@@ -192,7 +193,21 @@ impl Kube {
         Ok(live.map(serde_json::from_value).transpose()?.map(data))
     }
 
-    /// Creates an object that must not exist yet, such as a Job.
+    /// Creates a Job, unless its owner has it already. One that has lost its owner, as in a restore
+    /// of the namespace, has its orders from another time. It is replaced, never adopted.
+    pub async fn create_job(&self, made: &Value) -> Result<(), Error> {
+        let object = self.of_manifest(made);
+        if let Some(live) = object.json().await? {
+            ours(made, &live, &object.what)?;
+            if live.pointer(OWNER).is_some() {
+                return Ok(());
+            }
+            object.delete(text(&live, "/metadata/uid"), DeleteParams::background()).await?;
+        }
+        self.create(made).await
+    }
+
+    /// Creates an object that must not exist yet.
     pub async fn create(&self, made: &Value) -> Result<(), Error> {
         let params =
             PostParams { field_manager: Some(manager::OBJECTS.into()), ..PostParams::default() };
@@ -303,9 +318,8 @@ fn ours(wanted: &Value, live: &Value, what: &str) -> Result<(), Error> {
     if !marked || text(live, GROUP) != text(wanted, GROUP) {
         return Err(Error::NameTaken(what.into()));
     }
-    let owner = "/metadata/ownerReferences/0/uid";
-    let old = text(live, owner);
-    let new = text(wanted, owner);
+    let old = text(live, OWNER);
+    let new = text(wanted, OWNER);
     if old.is_some() && new.is_some() && old != new {
         return Err(Error::Retry(format!(
             "{what} belongs to a deleted group of the same name and is being removed"

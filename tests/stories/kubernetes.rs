@@ -169,6 +169,39 @@ async fn a_flood_of_calls_in_one_namespace_delays_no_call_in_another() {
     assert_eq!(tokio::join!(flood, other).1, 2 * latency);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_job_that_has_lost_its_owner_is_replaced_and_no_other() {
+    let plane = ControlPlane::start(12);
+    let kube = door(&plane).await;
+    kube.create(&service("owner", 1433)).await.unwrap();
+    let uid =
+        |plural, name| plane.api.find(plural, "shop", name).unwrap()["metadata"]["uid"].clone();
+    let owner = json!({
+        "apiVersion": "v1", "kind": "Service", "name": "owner", "uid": uid("services", "owner"),
+    });
+    for (name, lacks, is_replaced) in [
+        ("own", "annotations", false),
+        ("restored", "ownerReferences", true),
+        ("foreign", "labels", false),
+    ] {
+        let container = json!({ "name": "job", "image": "quorate" });
+        let pod = json!({ "restartPolicy": "Never", "containers": [container] });
+        let mut wanted = json!({
+            "apiVersion": "batch/v1", "kind": "Job",
+            "metadata": service(name, 1433)["metadata"],
+            "spec": { "template": { "spec": pod } },
+        });
+        wanted["metadata"]["ownerReferences"] = json!([owner]);
+        let mut present = wanted.clone();
+        present["metadata"].as_object_mut().unwrap().remove(lacks);
+        kube.create(&present).await.unwrap();
+        let before = uid("jobs", name);
+        let answer = kube.create_job(&wanted).await;
+        assert_eq!(answer.is_ok(), name != "foreign", "{name}: {answer:?}");
+        assert_eq!(uid("jobs", name) != before, is_replaced, "{name}");
+    }
+}
+
 fn set(size: &str, prepare: &str, server: &str) -> serde_json::Value {
     json!({
         "apiVersion": "apps/v1", "kind": "StatefulSet",

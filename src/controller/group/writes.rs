@@ -146,14 +146,12 @@ impl KubeWriter {
             Step::CheckImage(replica) => {
                 let Some(observed) = observation.replicas.get(replica) else { return Ok(()) };
                 let Some(node) = &observed.pod.node else { return Ok(()) };
-                self.kube
-                    .create_if_absent(&resources::image_check(group, observed.mode, node))
-                    .await
+                self.kube.create_job(&resources::image_check(group, observed.mode, node)).await
             }
             Step::CheckPlacement(mode) => {
-                self.kube.create_if_absent(&placement::job(group, *mode, &self.nodes)).await
+                self.kube.create_job(&placement::job(group, *mode, &self.nodes)).await
             }
-            Step::StartJob(job) => self.kube.create(&resources::backup::job(group, job)).await,
+            Step::StartJob(job) => self.kube.create_job(&resources::backup::job(group, job)).await,
             Step::DeleteJob(kind) => {
                 self.kube.remove(&resources::backup::unwanted_job(group, *kind)).await?;
                 if matches!(kind, JobKind::Restore | JobKind::Import) {

@@ -276,18 +276,18 @@ impl UpgradeActor<'_> {
                 traffic::restart_pods(kube, &desired.namespace, selector, online, *before).await
             }
             Action::RunScript(order) => {
-                kube.create_if_absent(&self.objects().script_job(order).await?).await
+                kube.create_job(&self.objects().script_job(order).await?).await
             }
             Action::ForgetScript | Action::ForgetRehearsal => {
                 let job = upgrade::bare_job(desired, attempt, *step == Action::ForgetRehearsal);
                 kube.remove(&job).await
             }
             Action::StartWatchdog { until } => {
-                kube.create_if_absent(&self.objects().watchdog_job(*until)?).await
+                kube.create_job(&self.objects().watchdog_job(*until)?).await
             }
             Action::StartTransfer(order) => {
                 self.state.observer.transfer.expire();
-                kube.create_if_absent(&self.objects().transfer_job(order)?).await
+                kube.create_job(&self.objects().transfer_job(order)?).await
             }
             Action::ForgetTransfer => {
                 self.state.observer.transfer.expire();

@@ -19,13 +19,15 @@ use std::{
 
 /// The cases that are played before a merge. They are named, so that a new state or act changes
 /// neither them nor their cost.
-fn sample() -> [(State, Act); 6] {
+fn sample() -> [(State, Act); 8] {
     [
         (State::Running, Act::DeleteOneClaim),
         (State::OneReplica, Act::DeleteAndApply),
         (State::ProductionIn(UpgradeStep::Seeding), Act::Remove("restoreFrom".into())),
         (State::ProductionIn(UpgradeStep::Succeeded), Act::RevertCommit),
+        (State::SourceOfBackupsIn(UpgradeStep::Seeding), Act::RestoreWithoutStatus),
         (State::SourceOfBackupsIn(UpgradeStep::Synchronizing), Act::DeleteUpgrade),
+        (State::StageIn(UpgradeStep::Synchronizing), Act::RestartOperator),
         (State::RestoredStageIn(UpgradeStep::Seeding), Act::DeleteAndApply),
     ]
 }
@@ -77,7 +79,7 @@ fn a_sample_of_acts_in_states_loses_nothing() {
         assert!(all.iter().any(is_chosen), "no case has these names: {words}");
         return play_all(all.into_iter().filter(is_chosen));
     }
-    budget(380_000);
+    budget(500_000);
     play_all(sample().into_iter());
 }
 
