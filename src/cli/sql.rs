@@ -84,10 +84,13 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     let namespace = group.namespace().unwrap_or_default();
     let status = group.status.clone().unwrap_or_default();
     let takes_readers = has_readable_secondaries(&status);
+    let to_read = match &status.primary {
+        _ if takes_readers => "To read, add --read".into(),
+        Some(primary) => format!("To read on the primary, add --on {primary}"),
+        None => "To read on a replica, name it with --on".into(),
+    };
     if read && !takes_readers {
-        return Err(format!(
-            "{name} has no secondary that takes readers. To fix: leave out --read"
-        ));
+        return Err(format!("{name} has no secondary that takes readers. {to_read}"));
     }
     if read {
         let is_readable = |replica: &&ReplicaStatus| {
@@ -105,10 +108,6 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
             )
         });
     }
-    let to_read = match &status.primary {
-        Some(primary) if !takes_readers => format!("To read on the primary, add --on {primary}"),
-        _ => "To read, add --read".into(),
-    };
     // The trigger that keeps writers out lets this login in.
     if status.election.as_ref().and_then(|it| it.role).is_some_and(|role| role.replaced) {
         return Err(format!(
