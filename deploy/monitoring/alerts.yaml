@@ -35,7 +35,7 @@ spec:
             runbook_url: docs/guides/alerts.md#quorategroupunattended
         - alert: QuorateGroupUnavailable
           expr: |
-            max by (namespace, group) (quorate_group_condition{type="Available", reason!~"ReadOnly|Hibernating|Hibernated|Waking"} == 0)
+            max by (namespace, group) (quorate_group_condition{type="Available", reason!~"ReadOnly|DatabasesRestoring|Hibernating|Hibernated|Waking"} == 0)
               unless on (namespace, group) quorate_group_condition{type="Ready", reason=~"WaitingForPods|SettingUp|CreatingGroup"}
               unless on (namespace, group) quorate_group_condition{type="Imported", reason=~"Restoring|Following|WaitingForFile|LogChainBroken|ImportFailed|Store.*|Unsupported"}
           for: 30s

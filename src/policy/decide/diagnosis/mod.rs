@@ -8,7 +8,10 @@ mod commands;
 mod group;
 mod replica;
 
-use super::{Reason, condition::Condition, diagnose::View, pages, reason::Severity, role};
+use super::{
+    Reason, condition::Condition, diagnose::View, maintain::databases, pages, reason::Severity,
+    role,
+};
 use crate::model::{
     GroupRole, Role,
     diagnosis::{ALSO, Diagnosis, Remedy, TO_FIX},
@@ -104,15 +107,7 @@ fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
     if available.reason == Reason::PrimaryUnhealthy && view.primary_serves() && is_open {
         return None;
     }
-    let is_closed = is_closed_stage(view) || has_only_restoring_databases(view);
-    available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed)
-}
-
-/// As on a stage that followed log backups until its upgrade ended without a switch.
-fn has_only_restoring_databases(view: &View<'_>) -> bool {
-    view.primary_facts().is_some_and(|facts| {
-        !facts.databases.is_empty() && facts.databases.values().all(|it| it.state == "RESTORING")
-    })
+    available.status.map(|is| is && available.reason == Reason::Healthy && !is_closed_stage(view))
 }
 
 /// A stage has a primary, but admits clients only once its upgrade has opened it.
@@ -124,7 +119,7 @@ fn is_closed_stage(view: &View<'_>) -> bool {
 }
 
 fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> Option<bool> {
-    if has_only_restoring_databases(view) {
+    if databases::are_all_restoring(view) {
         return Some(false);
     }
     if is_closed_stage(view) {

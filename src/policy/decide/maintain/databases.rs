@@ -318,6 +318,14 @@ pub fn recovering<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName>
     all.map(|(name, _)| name)
 }
 
+/// Whether the primary has databases, and none of them is recovered, as on a stage that follows log
+/// backups.
+pub fn are_all_restoring(view: &View<'_>) -> bool {
+    view.primary_facts().is_some_and(|facts| {
+        !facts.databases.is_empty() && facts.databases.values().all(|it| it.state == "RESTORING")
+    })
+}
+
 pub fn not_online(view: &View<'_>) -> Option<String> {
     let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
     if recovering(view).count() == offline(view).count() {

@@ -392,6 +392,10 @@ reasons! {
         "A restore failed with an object store or SQL Server error.",
         "Retries after a minute, or after as long as the attempt took.",
         "Fix the reported error. To retry now, delete Job `<name>-restore`.";
+    DatabasesRestoring: Note [NoAlert],
+        "Every database on the primary is RESTORING, as on a stage that follows log backups.",
+        "Recovers them when the upgrade rehearses or switches.",
+        "Nothing. If no upgrade has this group, drop them, or delete the group.";
     NotOnline: Warning [],
         "A database on the primary is recovering or cannot be opened.",
         "Waits for recovery. Treats damage like `PrimaryUnhealthy`.",

@@ -191,7 +191,8 @@ fn conditions(
     let complete = reason.is_idle()
         || reason == Reason::Hibernated
         || reason == Reason::Paused && !view.observation.postponed;
-    let all = available.status == Some(true)
+    // A stage whose copies follow backups is as its spec wants it.
+    let all = (available.status == Some(true) || available.reason == Reason::DatabasesRestoring)
         && in_sync.status == Some(true)
         && quorum.status == Some(true);
     let why = match failing.filter(|_| reason == plan.reason && !why.is_empty()) {
@@ -300,6 +301,10 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
              needed for a configuration change are connected"
         );
         return condition(Some(false), Reason::ConfigurationQuorumLost, message);
+    }
+    if databases::are_all_restoring(view) {
+        let message = format!("every database on {} is RESTORING", view.record.primary());
+        return condition(Some(false), Reason::DatabasesRestoring, message);
     }
     condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()))
 }

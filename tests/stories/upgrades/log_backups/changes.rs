@@ -2,7 +2,7 @@
 
 use super::{NEWER_IMAGE, automatic, change, ends_on, protected, setup};
 use crate::{
-    stage::{Setup, Stage, budget, seconds, upgrade::SCRIPT, worker::Worker},
+    stage::{Setup, Stage, budget, condition_of, seconds, upgrade::SCRIPT, worker::Worker},
     states::acts::edit,
     upgrades::{
         failure,
@@ -48,6 +48,12 @@ async fn the_stage_of_a_deleted_upgrade_says_that_its_copies_take_no_client() {
     assert!(status["warnings"].to_string().contains("RestoreLeftOver"), "{status:#}");
     assert_eq!(status["diagnosis"]["canWrite"], false, "{status:#}");
     assert_eq!(status["diagnosis"]["canRead"], false, "{status:#}");
+    let available = condition_of(&stage.object_of("orders-v2"), "Available");
+    assert_eq!(available, Some(("False".into(), "DatabasesRestoring".into())));
+    assert!(stage.is_whole("orders-v2"), "another upgrade could not go on with it");
+    let primary = stage.primary_of("orders-v2");
+    let refusal = stage.as_administrator(&primary, "USE orders").await.unwrap_err();
+    assert!(refusal.to_string().contains("in the middle of a restore"), "{refusal}");
 }
 
 #[tokio::test(start_paused = true)]
