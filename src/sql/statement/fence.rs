@@ -7,7 +7,8 @@
 //! for ever if the operator is gone. An error inside the trigger would refuse every login, so it is
 //! kept small.
 //!
-//! SQL Server docs: "Logon triggers", "sys.fn_hadr_is_primary_replica", "CREATE TRIGGER".
+//! SQL Server docs: "Logon triggers", "sys.fn_hadr_is_primary_replica", "CREATE TRIGGER",
+//! "sys.dm_hadr_availability_replica_states".
 
 use super::{
     Batch, Context, RunAs,
@@ -75,12 +76,10 @@ fn trigger_text(
 ) -> String {
     // SQL Server returns NULL while the replica has no role. The trigger then treats it as the
     // primary.
-    let primary: Vec<_> = databases
-        .iter()
-        .map(|database| {
-            format!("ISNULL(sys.fn_hadr_is_primary_replica({}), 1) = 1", database.literal())
-        })
-        .collect();
+    let is_primary = |database: &DatabaseName| {
+        format!("ISNULL(sys.fn_hadr_is_primary_replica({}), 1) = 1", database.literal())
+    };
+    let closed: Vec<_> = databases.iter().map(is_primary).chain([MAY_BE_PROMOTED.into()]).collect();
     format!(
         "\
 CREATE OR ALTER TRIGGER {} ON ALL SERVER WITH EXECUTE AS {} FOR LOGON AS
@@ -99,7 +98,7 @@ END;",
         MARK.1,
         literal(&moment(fence.opens())),
         is_unlisted(&fence.allowed, context),
-        if primary.is_empty() { "1 = 1".into() } else { primary.join("\n                OR ") },
+        if databases.is_empty() { "1 = 1".into() } else { closed.join("\n                OR ") },
     )
 }
 
@@ -166,6 +165,10 @@ pub fn end_late_sessions(until: i64) -> String {
          AS past;"
     )
 }
+
+/// A secondary that has lost its primary admits nobody, because a session may outlast a promotion.
+const MAY_BE_PROMOTED: &str = "NOT EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states \
+                               AS r WHERE r.is_local = 1 AND r.role <> 0 AND r.connected_state = 1)";
 
 const IS_PRIMARY: &str = "EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states AS r \
                           WHERE r.is_local = 1 AND r.role = 1)";

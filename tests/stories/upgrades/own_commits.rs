@@ -4,6 +4,7 @@
 use super::{failure, printed, told};
 use crate::stage::{Setup, Stage, budget, clients::direct, seconds, upgrade::SCRIPT};
 use serde_json::json;
+use std::time::Duration;
 
 /// An administrator runs this behind the fence. Then production's primary crashes, and `Switch` is
 /// approved.
@@ -76,4 +77,38 @@ async fn a_session_that_outlasts_a_promotion_behind_the_fence_writes_nothing() {
     user.stop().await;
     let reader = printed::client_of(&stage, "reader", "orders");
     printed::reads_everything(&stage, &reader, "orders-v2").await;
+}
+
+/// The operator dies during the promotion. After the switch, nothing would notice such a row.
+#[tokio::test(start_paused = true)]
+async fn a_client_that_stays_on_a_retired_group_writes_nothing_when_that_fails_over() {
+    budget(120_000);
+    let stage = printed::with_login(Setup::new(274));
+    printed::start(&stage).await;
+    let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
+    printed::comes_to(&stage, &upgrade, "Soaking").await;
+    stage.pass(seconds(15)).await;
+    let before = stage.ledger.acknowledged();
+    let old = stage.primary();
+    let secondaries = stage.pods().into_iter().filter(|pod| *pod != old);
+    let insist = |(number, pod): (i64, String)| {
+        let connection = stage.connection(&format!("client-{number}"), &direct(&pod));
+        stage.client_with(number, Duration::from_millis(10), connection.kept())
+    };
+    let clients: Vec<_> = (2..).zip(secondaries).map(insist).collect();
+    stage.pass(seconds(1)).await;
+    stage.kill(&old);
+    let status = |stage: &Stage| stage.object_of("orders")["status"].clone();
+    let is_elected = |stage: &Stage| status(stage)["election"]["primary"] != *old;
+    stage.until("an election", seconds(30), is_elected).await;
+    stage.pass(Duration::from_millis(600)).await;
+    stage.crash("operator").await;
+    stage.pass(seconds(10)).await;
+    stage.start("operator");
+    stage.until("a new primary", seconds(120), |it| status(it)["synced"] == "2/2").await;
+    for client in clients {
+        client.stop().await;
+    }
+    assert_ne!(stage.primary(), old);
+    assert_eq!(stage.ledger.acknowledged(), before);
 }

@@ -10,7 +10,7 @@ use crate::{
     decide::{
         Election, Plan, Reason, Step, bootstrap,
         diagnose::View,
-        maintain::{rejoin, setup},
+        maintain::{fence, rejoin, setup},
         observation::{Facts, FailoverAnswer, GroupFacts},
         timing::{
             BUSY_POLL_INTERVAL, FAILOVER_START_TIMEOUT, RECONNECT_TIMEOUT,
@@ -88,7 +88,8 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         // known. The batch can be sent again, because it still checks the same epoch and sequence
         // number.
         None if !group.pending_failover => {
-            wait.wave([failover(view, view.record, candidate, number)])
+            let readers = fence::end_former_readers(view.observation, candidate);
+            wait.wave(readers.into_iter().chain([failover(view, view.record, candidate, number)]))
         }
         _ if age < FAILOVER_START_TIMEOUT => wait,
         _ if may_start_endpoint(view, facts) => {

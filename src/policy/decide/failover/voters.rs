@@ -14,7 +14,7 @@ use crate::{
         diagnose::{View, follows},
         election::OldPrimary,
         health,
-        maintain::housekeeping::RESOLVING,
+        maintain::{fence, housekeeping::RESOLVING},
         observation::{Facts, GroupFacts},
         pages,
         timing::{DISCONNECT_TIMEOUT, STEADY_POLL_INTERVAL},
@@ -182,6 +182,7 @@ pub fn elect(
     // as with any other primary.
     let routed_there = view.observation.routed.read_write.as_ref() == Some(&candidate);
     first.extend(routed_there.then_some(Step::Route(None)));
+    first.extend(fence::end_former_readers(view.observation, &candidate));
     let mut then = vec![failover, announcement];
     then.extend(view.observation.routed.readable.contains(&candidate).then_some(hide));
     Plan::new(Reason::Promoting, message).wave(first).wave(then).recheck_now()

@@ -101,7 +101,8 @@ fn kept() -> Fence {
 }
 
 /// Ends the client sessions on a replica that is promoted behind an upgrade's fence. The trigger let
-/// them in while it was a secondary.
+/// them in while it had a primary. This comes before FAILOVER, because the operator may be gone
+/// afterwards. It is repeated then, for a trigger that admits them for longer, as up to format 4.
 pub fn end_former_readers(observation: &Observation, primary: &ReplicaName) -> Option<Step> {
     let is_of_upgrade = observation.upgrade.is_some() || outlived(observation);
     (is_of_upgrade && is_closed(observation)).then(|| Step::EndWriters { replica: primary.clone() })
