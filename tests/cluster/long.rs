@@ -150,11 +150,12 @@ fn a_person_forces_the_last_replica_and_the_others_follow_when_they_wake() {
     }
     let blocked = wait_for_condition(60, &GROUP, "FailoverBlocked", "True");
     let told = blocked["status"]["conditions"].to_string();
-    assert!(
-        told.contains("1 of 2 sequence numbers seen")
-            && told.contains(&format!("{primary} (unreachable since")),
-        "{told}"
-    );
+    let missing = told.split_once("; missing: ").and_then(|(_, rest)| rest.split_once(". To fix"));
+    let missing = missing.map(|(names, _)| names).unwrap_or_default();
+    assert!(told.contains("1 of 2 sequence numbers seen"), "{told}");
+    for words in [other, &primary, "(unreachable since"] {
+        assert!(missing.contains(words), "{told}");
+    }
     apply(&format!(
         "{{apiVersion: quorate.dev/v1alpha1, kind: Failover, metadata: {{name: forced, namespace: {NAMESPACE}}},
           spec: {{availabilityGroup: orders, mode: Forced, target: {target}, expectedEpoch: {}, resumeDatabases: true,
