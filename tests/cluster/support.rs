@@ -284,6 +284,9 @@ impl Drop for Namespace {
                         .unwrap_or_else(|error| error)
                 );
             }
+            let logs =
+                ["logs", "-n", self.0, "--selector=quorate.dev/group", "--prefix", "--tail=30"];
+            println!("{}", try_kubectl(&logs).unwrap_or_else(|error| error));
         }
         let _ = remove(self.0, "--wait=false");
     }
