@@ -139,7 +139,7 @@ fn a_new_group_that_nobody_may_reach_names_the_network_policy_as_a_cause() {
 
 #[test]
 #[ignore = "needs the lab"]
-fn a_person_forces_the_last_replica_and_the_others_follow_when_they_wake() {
+fn a_person_forces_the_last_replica_and_the_others_follow_when_they_return() {
     let (_namespace, _healed, primary) = ready_group();
     let writer = Writer::start();
     let (target, other) =
@@ -173,9 +173,9 @@ fn a_person_forces_the_last_replica_and_the_others_follow_when_they_wake() {
         (text(&forced, "/status/primary"), text(&forced, "/status/lastFailover/kind")),
         (target, "Forced")
     );
-    for pod in [other, &primary] {
-        fault("thaw", NAMESPACE, pod);
-    }
+    // Whoever forces a failover makes sure that the old primary takes no more writes.
+    fault("kill", NAMESPACE, &primary);
+    fault("thaw", NAMESPACE, other);
     wait_for_condition(180, &GROUP, "Ready", "True");
     writer.wait_for_more("writes on the forced primary");
     writer.finish("a forced failover, until the others are back");
