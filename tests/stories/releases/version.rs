@@ -103,8 +103,15 @@ fn formats_only_grow_and_each_is_documented() {
         assert!(releases.contains(&format!("` | {format} |\n")), "no commit has format {format}");
     }
     // Formats 1 and 2 have recordings, and no inventory.
+    let current = written(number);
+    // A trigger grows by one more case in which it refuses. Its mark and its other cases stay.
+    let has_grown = |line: &str| {
+        let start = line.strip_suffix(" ROLLBACK; END;").map(|start| format!("{start} OR "));
+        start.is_some_and(|start| current.iter().any(|now| now.starts_with(&start)))
+    };
     for format in 3..=number {
-        let gone = &written(format) - &written(number);
+        let mut gone = &written(format) - &current;
+        gone.retain(|line| !has_grown(line));
         assert!(
             gone.is_empty(),
             "format {number} lacks what format {format} has; {RECIPE}\n{gone:#?}"
