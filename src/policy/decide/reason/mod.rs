@@ -395,7 +395,7 @@ reasons! {
     DatabasesRestoring: Note [NoAlert],
         "Every database on the primary is RESTORING, as on a stage that follows log backups.",
         "Recovers them when the upgrade rehearses or switches.",
-        "Nothing. If no upgrade has this group, drop them, or delete the group.";
+        "Nothing on the stage of an upgrade. Otherwise see warning `RestoreLeftOver`.";
     NotOnline: Warning [],
         "A database on the primary is recovering or cannot be opened.",
         "Waits for recovery. Treats damage like `PrimaryUnhealthy`.",
