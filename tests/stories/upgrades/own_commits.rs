@@ -2,7 +2,10 @@
 //! production.
 
 use super::{failure, printed, told};
-use crate::stage::{Setup, Stage, budget, clients::direct, seconds, upgrade::SCRIPT};
+use crate::{
+    stage::{Setup, Stage, budget, clients::direct, seconds, upgrade::SCRIPT},
+    states::acts::Act,
+};
 use serde_json::json;
 use std::time::Duration;
 
@@ -79,15 +82,18 @@ async fn a_session_that_outlasts_a_promotion_behind_the_fence_writes_nothing() {
     printed::reads_everything(&stage, &reader, "orders-v2").await;
 }
 
-/// The operator dies during the promotion. After the switch, nothing would notice such a row.
-#[tokio::test(start_paused = true)]
-async fn a_client_that_stays_on_a_retired_group_writes_nothing_when_that_fails_over() {
+async fn retired() -> Stage {
     budget(120_000);
     let stage = printed::with_login(Setup::new(274));
     printed::start(&stage).await;
     let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
     printed::comes_to(&stage, &upgrade, "Soaking").await;
     stage.pass(seconds(15)).await;
+    stage
+}
+
+/// The operator dies during the promotion. After the switch, nothing would notice such a row.
+async fn fails_over_under_clients(stage: Stage) {
     let before = stage.ledger.acknowledged();
     let old = stage.primary();
     let secondaries = stage.pods().into_iter().filter(|pod| *pod != old);
@@ -111,4 +117,22 @@ async fn a_client_that_stays_on_a_retired_group_writes_nothing_when_that_fails_o
     }
     assert_ne!(stage.primary(), old);
     assert_eq!(stage.ledger.acknowledged(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_stays_on_a_retired_group_writes_nothing_when_that_fails_over() {
+    fails_over_under_clients(retired().await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retired_group_that_was_applied_again_takes_no_write_when_it_fails_over() {
+    let stage = retired().await;
+    stage.plane.api.remove("person", "rollingupgrades", "shop", "orders-v2", None);
+    stage.pass(seconds(10)).await;
+    Act::DeleteAndApply.on(&stage, "orders").await;
+    let status = |stage: &Stage| stage.object_of("orders")["status"].clone();
+    stage.until("it is back", seconds(180), |it| status(it)["synced"] == "2/2").await;
+    stage.pass(seconds(15)).await;
+    assert!(status(&stage)["upgrade"].is_null(), "{:#}", status(&stage));
+    fails_over_under_clients(stage).await;
 }

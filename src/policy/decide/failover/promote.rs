@@ -86,7 +86,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         ),
         // An operator recorded the election and ended before it sent FAILOVER, or its answer is not
         // known. The batch can be sent again, because it still checks the same epoch and sequence
-        // number.
+        // number. It does not wait for the readers' end, or a failure of that would block it.
         None if !group.pending_failover => {
             let readers = fence::end_former_readers(view.observation, candidate);
             wait.wave(readers.into_iter().chain([failover(view, view.record, candidate, number)]))

@@ -105,7 +105,11 @@ fn kept() -> Fence {
 /// afterwards. It is repeated then, for a trigger that admits them for longer, as up to format 4.
 pub fn end_former_readers(observation: &Observation, primary: &ReplicaName) -> Option<Step> {
     let is_of_upgrade = observation.upgrade.is_some() || outlived(observation);
-    (is_of_upgrade && is_closed(observation)).then(|| Step::EndWriters { replica: primary.clone() })
+    // The status may not know of the fence, and the last primary may not answer.
+    let own = observation.facts(primary).and_then(|facts| facts.fence.as_ref());
+    let is_fenced =
+        own.is_some_and(FenceFacts::is_permanent) || is_of_upgrade && is_closed(observation);
+    is_fenced.then(|| Step::EndWriters { replica: primary.clone() })
 }
 
 /// Ends the client sessions on a former primary, which would only get read-only errors. While the

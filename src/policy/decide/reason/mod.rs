@@ -395,7 +395,8 @@ reasons! {
     DatabasesRestoring: Note [NoAlert],
         "Every database on the primary is RESTORING, as on a stage that follows log backups.",
         "Recovers them when the upgrade rehearses or switches.",
-        "Nothing on the stage of an upgrade. Otherwise see warning `RestoreLeftOver`.";
+        "Nothing on the stage of an upgrade. Otherwise finish your own restore, or see warning \
+         `RestoreLeftOver`.";
     NotOnline: Warning [],
         "A database on the primary is recovering or cannot be opened.",
         "Waits for recovery. Treats damage like `PrimaryUnhealthy`.",

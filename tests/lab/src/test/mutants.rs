@@ -397,6 +397,13 @@ const MUTANTS: &[Mutant] = &[
         story: "an_upgrade_that_is_applied_again_after_its_switch_opens_no_fence",
     },
     Mutant {
+        without: "an end to the sessions on a candidate with a permanent fence",
+        file: "src/policy/decide/maintain/fence.rs",
+        from: "own.is_some_and(FenceFacts::is_permanent)",
+        to: "own.is_some_and(FenceFacts::is_permanent) && !REMOVED",
+        story: "a_retired_group_that_was_applied_again_takes_no_write_when_it_fails_over",
+    },
+    Mutant {
         without: "an upgrade catching up with its switch",
         file: "src/policy/decide/upgrade/restored.rs",
         from: ".filter(is_behind)",
