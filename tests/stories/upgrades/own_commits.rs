@@ -84,7 +84,9 @@ async fn a_session_that_outlasts_a_promotion_behind_the_fence_writes_nothing() {
 
 async fn retired() -> Stage {
     budget(120_000);
-    let stage = printed::with_login(Setup::new(274));
+    let stage = printed::with_login(
+        Setup::new(274).spec(|spec| spec["failover"] = json!({ "minimumIntervalSeconds": 0 })),
+    );
     printed::start(&stage).await;
     let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
     printed::comes_to(&stage, &upgrade, "Soaking").await;
@@ -124,15 +126,18 @@ async fn a_client_that_stays_on_a_retired_group_writes_nothing_when_that_fails_o
     fails_over_under_clients(retired().await).await;
 }
 
+/// Only the triggers tell of the fence then.
 #[tokio::test(start_paused = true)]
 async fn a_retired_group_that_was_applied_again_takes_no_write_when_it_fails_over() {
     let stage = retired().await;
     stage.plane.api.remove("person", "rollingupgrades", "shop", "orders-v2", None);
-    stage.pass(seconds(10)).await;
+    stage.pass(seconds(2)).await;
     Act::DeleteAndApply.on(&stage, "orders").await;
     let status = |stage: &Stage| stage.object_of("orders")["status"].clone();
-    stage.until("it is back", seconds(180), |it| status(it)["synced"] == "2/2").await;
-    stage.pass(seconds(15)).await;
+    let is_back =
+        |it: &Stage| status(it)["election"]["epoch"] == 2 && status(it)["synced"] == "2/2";
+    stage.until("its new pods serve", seconds(120), is_back).await;
+    stage.pass(seconds(5)).await;
     assert!(status(&stage)["upgrade"].is_null(), "{:#}", status(&stage));
     fails_over_under_clients(stage).await;
 }
