@@ -317,10 +317,14 @@ impl Instances {
         self.text_as(SA, i, sql).await
     }
 
-    pub async fn text_as(&self, login: &str, i: u32, sql: &str) -> Result<Option<String>, String> {
+    pub async fn run_as(&self, login: &str, i: u32, sql: &str) -> Result<Answer, Error> {
         let password = if login == SA { &self.password } else { PASSWORD };
         let target = self.target(&replica(i), login, password);
-        let answer = self.servers.run(&target, sql, Duration::from_secs(60)).await.map_err(said)?;
+        self.servers.run(&target, sql, Duration::from_secs(60)).await
+    }
+
+    pub async fn text_as(&self, login: &str, i: u32, sql: &str) -> Result<Option<String>, String> {
+        let answer = self.run_as(login, i, sql).await.map_err(said)?;
         let text =
             answer.first().and_then(|rows| rows.first()).and_then(|row| row.get::<&str, _>(0));
         Ok(text.map(Into::into))
@@ -367,8 +371,7 @@ impl Instances {
 
     /// Runs a batch as `sa`, as an administrator would.
     pub async fn person(&self, i: u32, sql: &str) -> Result<Answer, Error> {
-        let target = self.target(&replica(i), SA, &self.password);
-        self.servers.run(&target, sql, Duration::from_secs(60)).await
+        self.run_as(SA, i, sql).await
     }
 
     /// The same on a separate connection, for batches that take long.

@@ -17,6 +17,7 @@ mod backups;
 mod commits;
 mod databases;
 mod encryption;
+mod fence;
 mod first;
 mod identity;
 mod imports;
