@@ -169,7 +169,7 @@ fn the_admin_of_one_namespace_passes_every_step_of_the_selftest() {
     let mut tester = Tester::new("canary-release", &switches.map(|name| (name, "1")), true);
     tester.plugin = folder.0.path().join("kubectl-quorate").display().to_string();
     let result = tester.run(&["--like=canary", "--full", "--image=lab.local/sqlservr:next"], 0, 20);
-    assert_eq!(steps(&result, "Passed").len(), 14);
+    assert_eq!(steps(&result, "Passed").len(), 15);
     let assumptions =
         ["ImagePrintsVersion", "RestoredCopiesJoin", "ListenerRoutes", "EncryptedDatabaseIsSeeded"];
     for assumption in assumptions {
