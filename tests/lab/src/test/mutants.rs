@@ -147,8 +147,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "trying a refused candidate again",
         file: "src/policy/decide/failover/counting.rs",
-        from: "view.observation.election_age < REFUSED",
-        to: "view.observation.election_age < REFUSED * if REMOVED { 1_000 } else { 1 }",
+        from: "view.observation.election_age < REFUSED_CANDIDATE_RETRY_DELAY",
+        to: "REMOVED || view.observation.election_age < REFUSED_CANDIDATE_RETRY_DELAY",
         story: "a_candidate_that_was_refused_for_a_passing_cause_is_tried_again",
     },
     Mutant {
