@@ -7,12 +7,10 @@ use crate::{
 use quorate::{
     decide::Step,
     model::{DatabaseName, Fence},
+    sql::error::LOGON_TRIGGER,
 };
 
 const CLIENT: &str = "fence_client";
-
-/// "Logon failed due to trigger execution".
-const REFUSED_BY_TRIGGER: i32 = 17892;
 
 pub async fn fence_follows_the_role(instances: &Instances) -> Found {
     let create = format!(
@@ -48,7 +46,7 @@ async fn who_admits(instances: &Instances) -> Found {
     for i in 0..3 {
         match instances.run_as(CLIENT, i, "SELECT 1;").await {
             Ok(_) => admitting.push(replica(i)),
-            Err(error) if error.number() == Some(REFUSED_BY_TRIGGER) => {}
+            Err(error) if error.number() == Some(LOGON_TRIGGER) => {}
             Err(error) => return Err(said(error)),
         }
     }
