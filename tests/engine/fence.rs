@@ -19,10 +19,11 @@ pub async fn fence_follows_the_role(instances: &Instances) -> Found {
     for i in 0..3 {
         instances.person(i, &create).await.map_err(said)?;
     }
-    // It lets `sa` in, so that a wrong answer locks nobody out.
-    set(instances, Some(Fence::until_dropped(&["sa"]))).await?;
     let found = who_admits(instances).await;
     set(instances, None).await?;
+    for i in 0..3 {
+        instances.person(i, &format!("DROP LOGIN [{CLIENT}];")).await.map_err(said)?;
+    }
     found
 }
 
@@ -40,6 +41,8 @@ async fn set(instances: &Instances, fence: Option<Fence>) -> Result<(), String> 
 }
 
 async fn who_admits(instances: &Instances) -> Found {
+    // It lets `sa` in, so that a wrong answer locks nobody out.
+    set(instances, Some(Fence::until_dropped(&["sa"]))).await?;
     cut(instances, 2, 2).await?;
     instances.until(2, |state| !state.connected).await?;
     let mut admitting = Vec::new();
