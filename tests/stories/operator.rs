@@ -87,6 +87,7 @@ async fn a_request_moves_the_primary() {
     assert_eq!(stage.primary(), "orders-2");
     let told = |reason: &str| stage.events(reason).len();
     assert_eq!((told("Elected"), told("SwitchoverCompleted"), told("PrimarySuspected")), (1, 1, 0));
+    assert_eq!(stage.events("ActionRequired"), [""; 0], "nothing has failed");
     let rerouted = stage.events("Rerouted");
     assert!(rerouted.iter().any(|note| note == "orders-rw selects orders-2"), "{rerouted:?}");
     assert!(

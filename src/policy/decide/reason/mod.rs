@@ -663,9 +663,8 @@ reasons! {
         "Enough voters responded, and one was elected.",
         "Sends it FAILOVER.";
     Promoted: Note [],
-        "A replica became primary and a majority joined it.",
-        "Routes `-rw` to it.",
-        "Find out why the old primary failed.";
+        "A replica became primary and a majority joined it. Earlier events have the cause.",
+        "Routes `-rw` to it.";
     FailoverTimed: Note [],
         "Clients are routed to a new primary. The message gives each phase's duration.",
         "Nothing more.",
