@@ -14,8 +14,11 @@ use crate::{
 use quorate_writer::endpoint::{SqlEndpoint, row_as_json};
 use serde_json::{Value, json};
 use std::{io, sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
+/// How long a statement waits for a connection. A single one may be lost after pods have restarted.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 /// The time between two questions to a replica that restarts.
 const ROLE_POLL_DELAY: Duration = Duration::from_millis(50);
 /// How long a replica gets to report a role again. The plugin waits longer for the answer.
@@ -37,7 +40,7 @@ pub fn run(stdin: bool) -> Exit {
             PodCommand::Check(writer) => {
                 Box::pin(writer.compare()).await.map(|report| json!(report))
             }
-            PodCommand::Sql(server, batch) => Box::pin(sql(&server, batch)).await,
+            PodCommand::Sql(server, batch) => Box::pin(sql(&server, batch, CONNECT_TIMEOUT)).await,
             PodCommand::Crash(replica) => Box::pin(crash(&replica)).await,
             PodCommand::Empty(store) => empty(&store).await.map(|()| Value::Null),
         })
@@ -46,8 +49,17 @@ pub fn run(stdin: bool) -> Exit {
     if answer.is_ok() || stdin { Exit::Done } else { Exit::Failed }
 }
 
-async fn sql(server: &SqlEndpoint, batch: String) -> Result<Value, String> {
-    let mut connection = Box::pin(server.connect(&server.config()?)).await?;
+/// Sends the batch once. Until `retry_for` is over, it connects again if no answer comes.
+async fn sql(server: &SqlEndpoint, batch: String, retry_for: Duration) -> Result<Value, String> {
+    let config = server.config()?;
+    let began = Instant::now();
+    let mut connection = loop {
+        match Box::pin(server.try_connect(&config)).await {
+            Ok(login) => break login.map_err(|error| error.to_string())?,
+            Err(why) if began.elapsed() >= retry_for => return Err(why),
+            Err(_) => sleep(RECONNECT_DELAY).await,
+        }
+    };
     let rows = server.batch(&mut connection, batch).await.map_err(|error| error.to_string())?;
     Ok(rows.into_iter().map(row_as_json).collect())
 }
@@ -58,14 +70,14 @@ async fn crash(replica: &SqlEndpoint) -> Result<Value, String> {
     let query = "SELECT CAST(i.sqlserver_start_time_ms_ticks AS nvarchar(20)), s.role_desc FROM \
                  sys.dm_os_sys_info AS i CROSS JOIN sys.dm_hadr_availability_replica_states AS s \
                  WHERE s.is_local = 1";
-    let before = sql(replica, query.into()).await?;
+    let before = sql(replica, query.into(), CONNECT_TIMEOUT).await?;
     let old_process = before.pointer("/0/0");
     // Whether it was carried out shows in the election: the connection ends either way.
-    let _ = sql(replica, "SHUTDOWN WITH NOWAIT".into()).await;
+    let _ = sql(replica, "SHUTDOWN WITH NOWAIT".into(), CONNECT_TIMEOUT).await;
     let impatient = SqlEndpoint { login_timeout: 2_000, answer_timeout: 2_000, ..replica.clone() };
     let first_role = async {
         loop {
-            let rows = sql(&impatient, query.into()).await.unwrap_or_default();
+            let rows = sql(&impatient, query.into(), Duration::ZERO).await.unwrap_or_default();
             let role = rows.pointer("/0/1").filter(|role| role.is_string());
             if let Some(role) = role.filter(|_| rows.pointer("/0/0") != old_process) {
                 return role.clone();
@@ -92,4 +104,31 @@ async fn empty(store: &Store) -> Result<(), String> {
         Ok(())
     };
     work.await.map_err(|error: crate::store::Error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn a_connection_that_gets_no_answer_is_tried_again() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = SqlEndpoint {
+            host: "127.0.0.1".into(),
+            port: listener.local_addr().unwrap().port(),
+            user: "sa".into(),
+            password: "unused".into(),
+            connect_timeout: 5_000,
+            login_timeout: 50,
+            ..SqlEndpoint::default()
+        };
+        let two_connections = async { (listener.accept().await, listener.accept().await) };
+        tokio::select! {
+            answer = sql(&server, "SELECT 1".into(), Duration::MAX) => panic!("{answer:?}"),
+            _ = two_connections => {}
+        }
+        let once = sql(&server, "SELECT 1".into(), Duration::ZERO).await;
+        assert_eq!(once, Err("no login in time".into()));
+    }
 }

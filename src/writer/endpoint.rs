@@ -92,19 +92,25 @@ impl SqlEndpoint {
     }
 
     pub async fn connect(&self, config: &Config) -> Result<Connection, String> {
-        let connection = match self.log_in(config.clone(), &self.host, self.port).await? {
+        self.try_connect(config).await?.map_err(|error| error.to_string())
+    }
+
+    /// The outer error says that no answer came.
+    pub async fn try_connect(
+        &self,
+        config: &Config,
+    ) -> Result<tiberius::Result<Connection>, String> {
+        match self.log_in(config.clone(), &self.host, self.port).await? {
             Err(tiberius::error::Error::Routing { host, port }) => {
                 let mut config = config.clone();
                 config.host(&host);
                 config.port(port);
-                self.log_in(config, &host, port).await?
+                self.log_in(config, &host, port).await
             }
-            other => other,
-        };
-        connection.map_err(|error| error.to_string())
+            other => Ok(other),
+        }
     }
 
-    /// The outer error says that no answer came.
     async fn log_in(
         &self,
         config: Config,
