@@ -123,12 +123,17 @@ mod tests {
             login_timeout: 50,
             ..SqlEndpoint::default()
         };
-        let two_connections = async { (listener.accept().await, listener.accept().await) };
+        let three_connections = async {
+            let cut = listener.accept().await.unwrap();
+            drop(cut);
+            let _silent = listener.accept().await.unwrap();
+            listener.accept().await.unwrap()
+        };
         tokio::select! {
             answer = sql(&server, "SELECT 1".into(), Duration::MAX) => panic!("{answer:?}"),
-            _ = two_connections => {}
+            _ = three_connections => {}
         }
-        let once = sql(&server, "SELECT 1".into(), Duration::ZERO).await;
-        assert_eq!(once, Err("no login in time".into()));
+        let why = sql(&server, "SELECT 1".into(), Duration::ZERO).await.unwrap_err();
+        assert!(why.contains("in time"), "{why}");
     }
 }

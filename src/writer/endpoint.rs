@@ -126,7 +126,12 @@ impl SqlEndpoint {
         stream.set_nodelay(true).map_err(|error| error.to_string())?;
         let limit = Duration::from_millis(self.login_timeout);
         let login = timeout(limit, Client::connect(config, stream.compat_write())).await;
-        login.map_err(|_| "no login in time".to_owned())
+        match login {
+            Err(_) => Err("no login in time".to_owned()),
+            // The connection was cut, or the driver's own timeout came first.
+            Ok(Err(error @ tiberius::error::Error::Io { .. })) => Err(error.to_string()),
+            Ok(answer) => Ok(answer),
+        }
     }
 
     pub async fn batch(
