@@ -77,7 +77,7 @@ fn trigger_text(
     // SQL Server returns NULL while the replica has no role. The trigger then treats it as the
     // primary.
     let is_primary = |database: &DatabaseName| {
-        format!("ISNULL(sys.fn_hadr_is_primary_replica({}), 1) = 1", database.literal())
+        format!("ISNULL({PRIMARY_FUNCTION}({}), 1) = 1", database.literal())
     };
     let closed: Vec<_> = databases.iter().map(is_primary).chain([MAY_BE_PROMOTED.into()]).collect();
     format!(
@@ -167,8 +167,12 @@ pub fn end_late_sessions(until: i64) -> String {
 }
 
 /// A secondary that has lost its primary admits nobody, because a session may outlast a promotion.
-const MAY_BE_PROMOTED: &str = "NOT EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states \
-                               AS r WHERE r.is_local = 1 AND r.role <> 0 AND r.connected_state = 1)";
+pub(super) const MAY_BE_PROMOTED: &str = "NOT EXISTS (SELECT 1 FROM \
+                                          sys.dm_hadr_availability_replica_states AS r WHERE \
+                                          r.is_local = 1 AND r.role <> 0 AND r.connected_state = 1)";
+
+/// The function with which a trigger asks for the role of a database.
+pub(super) const PRIMARY_FUNCTION: &str = "sys.fn_hadr_is_primary_replica";
 
 const IS_PRIMARY: &str = "EXISTS (SELECT 1 FROM sys.dm_hadr_availability_replica_states AS r \
                           WHERE r.is_local = 1 AND r.role = 1)";

@@ -6,6 +6,7 @@
 
 use super::{
     Batch, Context, RunAs, Unbuildable,
+    fence::{MAY_BE_PROMOTED, PRIMARY_FUNCTION},
     name::{self, FENCE},
     operator_logins,
     role::{has_column, indented},
@@ -21,7 +22,7 @@ use crate::{
 type Migration = fn(&Context<'_>) -> Result<Vec<String>, Unbuildable>;
 
 /// The statements that lead to each format from the one before it.
-const MIGRATIONS: [(i32, Migration); 2] = [(2, to_format_2), (3, to_format_3)];
+const MIGRATIONS: [(i32, Migration); 3] = [(2, to_format_2), (3, to_format_3), (5, to_format_5)];
 
 /// Brings an instance from a format to the current one.
 pub(super) fn migrate(from: i32, context: &Context<'_>) -> Result<Batch, Unbuildable> {
@@ -77,24 +78,33 @@ fn to_format_2(context: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
     Ok(lines)
 }
 
-/// Adds `quorate_admin` to the logins that a fence of format 1 lets in. It may be all that is left
-/// of its upgrade, so its own text is changed. ALTER TRIGGER enables a trigger.
+/// Adds `quorate_admin` to the logins that a fence of format 1 lets in.
 fn admit_administrator() -> String {
     let listed = |logins: &[&str]| {
         literal(&logins.iter().map(|login| literal(login)).collect::<Vec<_>>().join(", "))
     };
     let old = listed(&[name::LOOK, name::FENCE_GUARD]);
     let new = listed(&[name::LOOK, name::ADMIN, name::FENCE_GUARD]);
+    edit_fence(2, &format!("CHARINDEX({old}, m.definition) > 0"), &old, &new)
+}
+
+/// Replaces a part of the fence's trigger if the condition holds for its text, `m.definition`. The
+/// trigger may be all that is left of its upgrade, so it cannot be written from scratch. ALTER
+/// TRIGGER enables a trigger. Migrations share a batch, so the variables have the format's number.
+fn edit_fence(format: i32, condition: &str, old: &str, new: &str) -> String {
+    let text = format!("@fence{format}");
+    let disabled = format!("@disabled{format}");
     format!(
         "\
-DECLARE @fence nvarchar(max), @disabled bit;
-SELECT @fence = m.definition, @disabled = t.is_disabled
-FROM sys.server_triggers AS t JOIN sys.server_sql_modules AS m ON m.object_id = t.object_id WHERE t.name = {};
-IF CHARINDEX({old}, @fence) > 0
+DECLARE {text} nvarchar(max), {disabled} bit;
+SELECT {text} = m.definition, {disabled} = t.is_disabled
+FROM sys.server_triggers AS t JOIN sys.server_sql_modules AS m ON m.object_id = t.object_id
+WHERE t.name = {} AND {condition};
+IF {text} IS NOT NULL
 BEGIN
-    SET @fence = N'ALTER ' + REPLACE(SUBSTRING(@fence, CHARINDEX(N'TRIGGER', @fence), LEN(@fence)), {old}, {new});
-    EXEC (@fence);
-    IF @disabled = 1 EXEC (N'DISABLE TRIGGER {} ON ALL SERVER;');
+    SET {text} = N'ALTER ' + REPLACE(SUBSTRING({text}, CHARINDEX(N'TRIGGER', {text}), LEN({text})), {old}, {new});
+    EXEC ({text});
+    IF {disabled} = 1 EXEC (N'DISABLE TRIGGER {} ON ALL SERVER;');
 END;",
         literal(FENCE),
         bracket(FENCE)
@@ -121,4 +131,17 @@ fn to_format_3(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
         indented(&lines),
         "COMMIT TRANSACTION;".into(),
     ])
+}
+
+/// Makes a fence refuse clients on a secondary that has lost its primary. A stage's trigger asks
+/// for no role, and stays as it is.
+fn to_format_5(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
+    let lacks_the_case = format!(
+        "CHARINDEX({}, m.definition) > 0 AND CHARINDEX({}, m.definition) = 0",
+        literal(PRIMARY_FUNCTION),
+        literal(MAY_BE_PROMOTED)
+    );
+    let old = "N'ROLLBACK;' + NCHAR(10) + N'END;'";
+    let new = format!("{} + {old}", literal(&format!("OR {MAY_BE_PROMOTED} ")));
+    Ok(vec![edit_fence(5, &lacks_the_case, old, &new)])
 }

@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{
     recovery,
-    stage::{Setup, Stage, budget, in_a_world_of_its_own, plays, seconds, with_an_engine},
+    stage::{
+        Setup, Stage, budget, clients::direct, in_a_world_of_its_own, plays, seconds,
+        with_an_engine,
+    },
     world::effects::{EDGES, at_effects},
 };
 use quorate_released::Release;
@@ -237,6 +240,32 @@ fn an_upgrade_of_each_release_ends_on_one_side_from_any_step() {
                 is_migrated(&stage).await;
             });
         }
+    }
+}
+
+/// Such a session could outlast a promotion, and then write to the old version.
+#[test]
+fn a_group_that_a_release_has_retired_admits_no_reader_without_a_primary() {
+    budget(110_000);
+    for release in Release::ALL {
+        in_a_world_of_its_own(async {
+            let stage = started(release, "upgrade-Soaking", Setup::new(2_021)).await;
+            stage.upgrade(|spec| spec["approvals"] = json!({ "retire": "Manual" }));
+            stage.start("operator");
+            is_migrated(&stage).await;
+            stage.pass(seconds(20)).await;
+            let primary = stage.primary();
+            let secondary = stage.pods().into_iter().find(|pod| *pod != primary).unwrap();
+            let refusal = async |from: &str| {
+                let answer = stage.connection(from, &direct(&secondary)).run("SELECT 1").await;
+                answer.err().map(|error| error.number())
+            };
+            assert_eq!(refusal("early").await, None, "{release:?}");
+            stage.crash("operator").await;
+            stage.kill(&primary);
+            stage.pass(seconds(15)).await;
+            assert_eq!(refusal("late").await, Some(Some(17_892)), "{release:?}");
+        });
     }
 }
 
