@@ -33,8 +33,9 @@ pub async fn format_1_is_migrated(instances: &Instances) -> Found {
     for sql in [
         "DROP TABLE dbo.quorate_format; ALTER TABLE dbo.quorate DROP COLUMN follows, promoted, \
          [offline];",
-        "CREATE OR ALTER TRIGGER quorate_fence ON ALL SERVER FOR LOGON AS \
-         IF 1 = 0 IF ORIGINAL_LOGIN() NOT IN (N'quorate_look', N'quorate_guard') ROLLBACK;",
+        "CREATE OR ALTER TRIGGER quorate_fence ON ALL SERVER FOR LOGON AS BEGIN \
+         IF 1 = 0 IF ORIGINAL_LOGIN() NOT IN (N'quorate_look', N'quorate_guard') \
+         IF ISNULL(sys.fn_hadr_is_primary_replica(N'shop'), 1) = 1 ROLLBACK;\nEND;",
         "DISABLE TRIGGER quorate_fence ON ALL SERVER;",
     ] {
         instances.person(1, sql).await.map_err(said)?;
@@ -46,7 +47,7 @@ pub async fn format_1_is_migrated(instances: &Instances) -> Found {
                  t ON t.object_id = m.object_id WHERE t.is_disabled = 1;";
     let fence = instances.text(1, fence).await?.unwrap_or_default();
     instances.person(1, "DROP TRIGGER quorate_fence ON ALL SERVER;").await.map_err(said)?;
-    yes_or_no(fence.contains(name::ADMIN), fence)
+    yes_or_no(fence.contains(name::ADMIN) && fence.contains("connected_state"), fence)
 }
 
 pub async fn restoring_is_seen(instances: &Instances) -> Found {
