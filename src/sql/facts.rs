@@ -6,6 +6,7 @@ use super::{
     hex,
     statement::{
         fence,
+        migration::format_with_fence,
         name::{self, ENDPOINT},
     },
 };
@@ -48,7 +49,8 @@ pub fn read(replica: &ReplicaName, answer: &[Vec<Row>]) -> Result<Facts, String>
         return Err(format!("{} result sets, expected 12", answer.len()));
     };
     let server = read_server(server)?;
-    let setup = read_setup(replica, read_format(format)?, certificates, endpoints, partners)?;
+    let format = format_with_fence(read_format(format)?, &read_fence_text(fence)?);
+    let setup = read_setup(replica, format, certificates, endpoints, partners)?;
     let group = match group.first() {
         None => None,
         Some(row) => Some(GroupFacts {
@@ -371,9 +373,15 @@ fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, String>, String> {
     Ok(logins)
 }
 
+/// Empty if there is no trigger.
+fn read_fence_text(rows: &[Row]) -> Result<String, String> {
+    let Some(row) = rows.first().map(Cells) else { return Ok(String::new()) };
+    Ok(row.text("definition")?.unwrap_or_default())
+}
+
 pub(super) fn read_fence(rows: &[Row]) -> Result<Option<FenceFacts>, String> {
     let Some(row) = rows.first().map(Cells) else { return Ok(None) };
-    let text = row.text("definition")?.unwrap_or_default();
+    let text = read_fence_text(rows)?;
     let enabled = row.number("disabled")? == Some(0);
     let lasts = fence::lasts(&text);
     Ok(Some(FenceFacts { enabled, mark: fence::mark_of(&text), lasts }))

@@ -145,3 +145,12 @@ fn to_format_5(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
     let new = format!("{} + {old}", literal(&format!("OR {MAY_BE_PROMOTED} ")));
     Ok(vec![edit_fence(5, &lacks_the_case, old, &new)])
 }
+
+/// The format of an instance that has stored `stored`, and has a fence with this text. An older
+/// program leaves the number alone, but writes its own trigger, so that is migrated again.
+pub(in crate::sql) fn format_with_fence(stored: Format, text: &str) -> Format {
+    let lacks_the_case = text.contains(PRIMARY_FUNCTION)
+        && !text.contains(MAY_BE_PROMOTED)
+        && text.contains("ROLLBACK;\nEND;");
+    if lacks_the_case { Format { number: stored.number.min(4), ..stored } } else { stored }
+}

@@ -1,8 +1,8 @@
 //! Today's operator takes over what a release has stored.
 
 use super::{
-    OFTEN, fails_over, formats, inventory, is_migrated, processes, recording::Recording, run_on,
-    scenes, takes_writes,
+    LAST, OFTEN, fails_over, formats, inventory, is_migrated, processes, recording::Recording,
+    run_on, scenes, takes_writes,
 };
 use crate::{
     recovery,
@@ -12,6 +12,7 @@ use crate::{
     },
     world::effects::{EDGES, at_effects},
 };
+use quorate::model::format::Format;
 use quorate_released::Release;
 use serde_json::json;
 use std::time::Duration;
@@ -244,29 +245,44 @@ fn an_upgrade_of_each_release_ends_on_one_side_from_any_step() {
 }
 
 /// Such a session could outlast a promotion, and then write to the old version.
+async fn admits_no_reader_without_a_primary(stage: Stage, case: &str) {
+    stage.upgrade(|spec| spec["approvals"] = json!({ "retire": "Manual" }));
+    stage.start("operator");
+    is_migrated(&stage).await;
+    stage.pass(seconds(20)).await;
+    let primary = stage.primary();
+    let secondary = stage.pods().into_iter().find(|pod| *pod != primary).unwrap();
+    let refusal = async |from: &str| {
+        let answer = stage.connection(from, &direct(&secondary)).run("SELECT 1").await;
+        answer.err().map(|error| error.number())
+    };
+    assert_eq!(refusal("early").await, None, "{case}");
+    stage.crash("operator").await;
+    stage.kill(&primary);
+    stage.pass(seconds(15)).await;
+    assert_eq!(refusal("late").await, Some(Some(17_892)), "{case}");
+}
+
 #[test]
 fn a_group_that_a_release_has_retired_admits_no_reader_without_a_primary() {
     budget(110_000);
     for release in Release::ALL {
         in_a_world_of_its_own(async {
             let stage = started(release, "upgrade-Soaking", Setup::new(2_021)).await;
-            stage.upgrade(|spec| spec["approvals"] = json!({ "retire": "Manual" }));
-            stage.start("operator");
-            is_migrated(&stage).await;
-            stage.pass(seconds(20)).await;
-            let primary = stage.primary();
-            let secondary = stage.pods().into_iter().find(|pod| *pod != primary).unwrap();
-            let refusal = async |from: &str| {
-                let answer = stage.connection(from, &direct(&secondary)).run("SELECT 1").await;
-                answer.err().map(|error| error.number())
-            };
-            assert_eq!(refusal("early").await, None, "{release:?}");
-            stage.crash("operator").await;
-            stage.kill(&primary);
-            stage.pass(seconds(15)).await;
-            assert_eq!(refusal("late").await, Some(Some(17_892)), "{release:?}");
+            admits_no_reader_without_a_primary(stage, &format!("{release:?}")).await;
         });
     }
+}
+
+/// Going back to the last release leaves the current number on the instances.
+#[tokio::test(start_paused = true)]
+async fn a_group_that_was_retired_after_going_back_admits_no_reader_without_a_primary() {
+    let stage = started(LAST, "upgrade-Soaking", Setup::new(2_022)).await;
+    let store = format!("UPDATE dbo.quorate_format SET number = {};", Format::CURRENT.number);
+    for pod in stage.pods() {
+        stage.as_administrator(&pod, &store).await.unwrap();
+    }
+    admits_no_reader_without_a_primary(stage, "after going back").await;
 }
 
 #[test]
