@@ -1,5 +1,5 @@
 # The operator's image, as `cargo lab image FILE` writes it without a container engine: podman build --tag quorate:dev .
-FROM docker.io/library/rust:1.95.0-bookworm AS build
+FROM docker.io/library/rust:1.100.1-bookworm AS build
 WORKDIR /quorate
 COPY . .
 RUN cargo rustc --release --locked --package quorate --bin quorate -- -Ctarget-feature=+crt-static \

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`model`] | the vocabulary |
 //! | [`text`] | the encodings of files and Secrets; pure |
+//! | [`crypto`] | the provider of TLS and of random numbers |
 //! | [`api`] | the custom resources, and their translation into the model |
 //! | [`decide`] | the policy: turns an observation into a plan; pure |
 //! | [`resources`] | builds the Kubernetes objects of a group; pure |
@@ -28,6 +29,7 @@ pub mod assess;
 pub mod backup;
 pub mod cli;
 pub mod controller;
+pub mod crypto;
 pub mod k8s;
 pub mod leader;
 pub mod resources;

@@ -9,8 +9,8 @@ jobs:
       matrix:
         include:
           # On Linux the plugin needs a C library that is at least as new as that of its container.
-          - {platform: linux-amd64, runner: ubuntu-24.04, container: "rust:1.95.0-bullseye"}
-          - {platform: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1.95.0-bullseye"}
+          - {platform: linux-amd64, runner: ubuntu-24.04, container: "rust:1.100.1-bookworm"}
+          - {platform: linux-arm64, runner: ubuntu-24.04-arm, container: "rust:1.100.1-bookworm"}
           - {platform: darwin-arm64, runner: macos-15}
           - {platform: windows-amd64, runner: windows-2022}
     runs-on: ${{ matrix.runner }}

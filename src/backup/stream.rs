@@ -32,7 +32,7 @@ use futures::{
     channel::{mpsc, oneshot},
     future::{BoxFuture, select},
 };
-use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, Semaphore, watch},
     time::{Instant, sleep, timeout_at},
@@ -67,7 +67,7 @@ struct BackupLoop<'a> {
     start: mpsc::UnboundedSender<BoxFuture<'a, ()>>,
 }
 
-pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> Infallible {
+pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> ! {
     let shared = StreamContext {
         policy,
         observed: watch::Sender::new(None),
@@ -99,7 +99,7 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> Infallible {
 }
 
 impl BackupLoop<'_> {
-    async fn run(mut self) -> Infallible {
+    async fn run(mut self) -> ! {
         let mut logged = String::new();
         let interval = self.shared.policy.log_interval.max(Duration::from_secs(1));
         loop {

@@ -138,7 +138,7 @@ impl Cli {
     pub fn run(self) -> Exit {
         // Connections to the API server and to SQL Server share one TLS provider. An error means
         // that it is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = crate::crypto::provider().install_default();
         match self.command {
             Command::Plugin(command) => command.run(),
             #[cfg(unix)]

@@ -98,7 +98,7 @@ pub async fn print_upgrade(
     let name = next(first_leader.unwrap_or(&wanted.group));
     let present = production.spec.stage_of.as_ref().and_then(|it| it.database.clone());
     let database = wanted.database.clone().or(present.clone()).unwrap_or(wanted.group.clone());
-    let database = Some(database).filter(|_| !wanted.no_database);
+    let database = (!wanted.no_database).then_some(database);
     let name_moves = database.as_ref() == Some(present.as_ref().unwrap_or(&wanted.group));
     if let Some(present) = present.filter(|it| Some(it) != database.as_ref()) {
         return Err(format!(

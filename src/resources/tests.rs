@@ -4,7 +4,6 @@ use rcgen::{CertificateParams, Issuer, KeyPair};
 use rustls::{
     RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier},
-    crypto::ring,
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -247,7 +246,7 @@ fn accepted(group: &Group, names: &[&str]) -> Vec<bool> {
     let authority = authority(group, &new_key().unwrap()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes()).unwrap()).unwrap();
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crate::crypto::provider());
     let verifier =
         WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build().unwrap();
     let key = KeyPair::from_pem(&authority.key).unwrap();

@@ -7,7 +7,6 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
-    crypto::ring,
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
     server::{ParsedCertificate, VerifierBuilderError},
 };
@@ -35,7 +34,7 @@ impl StoreVerifier {
         let named: Vec<_> = CertificateDer::pem_slice_iter(pem).flatten().collect();
         let mut roots = SYSTEM.clone();
         roots.add_parsable_certificates(named.iter().cloned());
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crate::crypto::provider());
         let signed = WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build()?;
         Ok(Self { named, signed })
     }

@@ -7,15 +7,15 @@ use crate::{
     decide::backup::{import::state::EarlierLine, lines::Lines},
     model::line::{Line, Owner},
 };
-use std::{convert::Infallible, future::pending, time::Duration};
+use std::{future::pending, time::Duration};
 use tokio::time::sleep;
 
 const LISTING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Lists the backup lines in the store of `spec.backup`, and retries until the listing succeeds.
 /// Never returns.
-pub(super) async fn read(import: &Import<'_>) -> Infallible {
-    let Some(store) = &import.order.own_store else { return pending().await };
+pub(super) async fn read(import: &Import<'_>) -> ! {
+    let Some(store) = &import.order.own_store else { pending::<!>().await };
     let pod = import.pod.for_own_store(store.clone());
     loop {
         let listed = Backups::list(&pod, &pod.order.group).await;
@@ -24,7 +24,7 @@ pub(super) async fn read(import: &Import<'_>) -> Infallible {
             listed.map(|backups| last_earlier(&backups.lines, pod.order.owner.as_ref()))
         {
             import.facts().earlier_line = line;
-            return pending().await;
+            pending::<!>().await;
         }
         sleep(LISTING_RETRY_DELAY).await;
     }

@@ -27,7 +27,7 @@ use crate::{
 };
 use futures::future::join_all;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const REPORT_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
@@ -162,7 +162,7 @@ pub(super) fn rows(import: &Import<'_>) -> String {
 /// Writes the import's progress reports on every instance, because any instance may become the
 /// primary. Unchanged reports are rewritten periodically, to show the operator that the Job is
 /// alive.
-pub(super) async fn keep_writing(import: &Import<'_>) -> Infallible {
+pub(super) async fn keep_writing(import: &Import<'_>) -> ! {
     let pod = import.pod;
     let mut written = String::new();
     let mut written_at = Instant::now();

@@ -20,7 +20,6 @@ use crate::{
 use jiff::Timestamp;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     time::Duration,
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -80,7 +79,7 @@ async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
     Ok(())
 }
 
-pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
+pub(super) async fn keep_listing(import: &Import<'_>) -> ! {
     loop {
         let began = Instant::now();
         let error = list_all(import).await.err();
@@ -95,7 +94,7 @@ pub(super) async fn keep_listing(import: &Import<'_>) -> Infallible {
 /// Repeatedly lists only the parts of the store where new backups usually appear, because a full
 /// listing of a large folder is slow. Errors are ignored here: `keep_listing` reports them, and
 /// finds any other files.
-pub(super) async fn keep_listing_partially(import: &Import<'_>) -> Infallible {
+pub(super) async fn keep_listing_partially(import: &Import<'_>) -> ! {
     loop {
         let _ = timeout(SCAN_INTERVAL, import.list_partially_now.notified()).await;
         let began = Instant::now();
@@ -232,7 +231,7 @@ async fn read(
 
 /// Reads the headers of new files on one instance, and switches to the next instance after an
 /// error.
-pub(super) async fn keep_reading(import: &Import<'_>) -> Infallible {
+pub(super) async fn keep_reading(import: &Import<'_>) -> ! {
     let mut instances = import.pod.order.instances.iter().cycle().peekable();
     let mut failures = 0;
     loop {

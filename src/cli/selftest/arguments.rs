@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use std::{path::PathBuf, time::Duration};
 
-fn group_name(argument: &str) -> Result<String, std::convert::Infallible> {
+fn group_name(argument: &str) -> Result<String, !> {
     Ok(without_kind(argument).into())
 }
 

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use rustls::{
     InconsistentKeys, RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier as _},
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
     sign::CertifiedKey,
 };
@@ -57,7 +56,7 @@ pub fn check(
         .map_err(|_| format!("{CHAIN} is not a PEM certificate"))?;
     let key = PrivateKeyDer::from_pem_slice(value(KEY))
         .map_err(|_| format!("{KEY} is not an unencrypted PEM key"))?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crate::crypto::provider());
     // SQL Server may accept a key that this library cannot load.
     let pair = CertifiedKey::from_der(vec![leaf.clone()], key, &provider);
     if matches!(pair, Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {

@@ -96,7 +96,7 @@ impl<'a> View<'a> {
 
     /// The primary, or the replica that is being promoted.
     fn acting_primary(&self) -> Option<&'a ReplicaName> {
-        Some(self.record.primary()).filter(|_| !matches!(self.record.phase, Phase::Open { .. }))
+        (!matches!(self.record.phase, Phase::Open { .. })).then(|| self.record.primary())
     }
 
     /// Whether a former primary that may still run has this certificate, which is given as a hash.

@@ -14,7 +14,7 @@ fn main() -> ExitCode {
 }
 
 /// Builds the lab and becomes it.
-fn launch() -> Result<std::convert::Infallible, String> {
+fn launch() -> Result<!, String> {
     let arguments: Vec<_> = env::args_os().skip(1).collect();
     let words: Vec<_> = arguments.iter().filter_map(|word| word.to_str()).collect();
     requirements::check(&words)?;

@@ -45,7 +45,7 @@ pub fn seeds(usual: impl IntoIterator<Item = u64>) -> Vec<u64> {
 
 /// Does what `quorate` does when it starts. Otherwise the database driver takes another provider.
 pub fn install_tls_provider() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = quorate::crypto::provider().install_default();
 }
 
 /// The bare control plane of a story: a clock, a history, and an API server with its garbage

@@ -14,6 +14,7 @@
 //! | [`ddl`] | typed statements that change a server or an availability group |
 //! | `tds` | the protocol: PRELOGIN, TLS, LOGIN7, batches, RPC |
 //! | `tsql` | the T-SQL parser, and the translation of SELECT and DML for SQLite |
+//! | `crypto` | the provider of TLS |
 //! | `catalog` | logins, users, permissions, certificates, endpoints, master key |
 //! | `views` | catalog views and DMVs, filled from one snapshot |
 //! | `instance` | one server: its parts, start, stop, crash |
@@ -33,6 +34,7 @@ pub mod agent;
 pub mod backup;
 pub mod catalog;
 pub mod clock;
+pub mod crypto;
 pub mod ddl;
 pub mod errors;
 pub mod faults;

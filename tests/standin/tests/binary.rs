@@ -82,7 +82,7 @@ impl Instance {
         password: &str,
         trusted: &Path,
     ) -> Result<Client<Compat<TcpStream>>, Error> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = standin::crypto::provider().install_default();
         let mut config = Config::new();
         config.host(HOST);
         config.authentication(AuthMethod::sql_server("sa", password));

@@ -12,7 +12,6 @@ use kube::{
 };
 use serde_json::json;
 use std::{
-    convert::Infallible,
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering},
@@ -148,7 +147,7 @@ async fn the_shipped_kube_controller_runs_a_day_in_virtual_time() {
                     let status = json!({"apiVersion": "example.org/v1", "kind": "Widget", "status": {"phase": "Fine"}});
                     let name = widget.metadata.name.as_deref().unwrap();
                     api.patch_status(name, &PatchParams::apply("me").force(), &Patch::Apply(status)).await.unwrap();
-                    Ok::<_, Infallible>(Action::requeue(Duration::from_secs(3600)))
+                    Ok::<_, !>(Action::requeue(Duration::from_secs(3600)))
                 }
             },
             |_, _, _| Action::await_change(),
@@ -182,7 +181,7 @@ async fn a_controller_hears_of_the_death_of_what_it_owns() {
             .run(
                 |_, passes: Arc<AtomicU32>| async move {
                     passes.fetch_add(1, Ordering::SeqCst);
-                    Ok::<_, Infallible>(Action::await_change())
+                    Ok::<_, !>(Action::await_change())
                 },
                 |_, _, _| Action::await_change(),
                 passes.clone(),

@@ -245,10 +245,10 @@ fn left(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding> {
         _ if old.is_empty() => return None,
         Some((_, why, _)) => why,
         None if !is_released(view.observation) => RELEASE.into(),
-        None => match broken {
-            Some(name) => format!("to give {name} the new settings: {}", delete(view, name)),
-            None => return None,
-        },
+        None => {
+            let name = broken?;
+            format!("to give {name} the new settings: {}", delete(view, name))
+        }
     };
     Some(Finding::Instead(plan.reason, format!("{}; {next}", plan.message)))
 }

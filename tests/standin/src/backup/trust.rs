@@ -6,7 +6,7 @@ use rustls::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_cert_signed_by_trust_anchor, verify_server_name,
     },
-    crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
     server::ParsedCertificate,
 };
@@ -26,7 +26,7 @@ impl Authorities {
     pub fn of(pem: &[u8]) -> Self {
         Self {
             certificates: CertificateDer::pem_slice_iter(pem).flatten().collect(),
-            algorithms: ring::default_provider().signature_verification_algorithms,
+            algorithms: crate::crypto::provider().signature_verification_algorithms,
         }
     }
 }

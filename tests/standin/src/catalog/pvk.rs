@@ -48,7 +48,6 @@ fn parts(file: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Encrypts or decrypts a blob.
-#[expect(clippy::indexing_slicing, reason = "every index is below 256")]
 fn crypt(blob: &[u8], salt: &[u8], password: &str) -> Vec<u8> {
     let hash = Sha1::new().chain_update(salt).chain_update(password).finalize();
     let mut state: [usize; 256] = std::array::from_fn(|i| i);

@@ -260,7 +260,7 @@ fn finish(stream: TlsStream) -> io::Result<(TlsStream, Vec<u8>)> {
 }
 
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(crate::crypto::provider())
 }
 
 fn chain(own: &Endpoint) -> Vec<CertificateDer<'static>> {

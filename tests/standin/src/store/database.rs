@@ -276,7 +276,8 @@ impl Database {
         self.usable().ok()?;
         let generation = self.generation.load(Ordering::SeqCst);
         let files = || {
-            Some(lock(&self.files)).filter(|_| self.generation.load(Ordering::SeqCst) == generation)
+            let files = lock(&self.files);
+            (self.generation.load(Ordering::SeqCst) == generation).then_some(files)
         };
         let owner = self.owner();
         // Asked after the owner, because a copy becomes RESTORING before it loses its owner.

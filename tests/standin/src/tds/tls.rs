@@ -2,7 +2,6 @@
 
 use rustls::{
     ServerConfig, SupportedProtocolVersion,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     version::{TLS12, TLS13},
 };
@@ -77,7 +76,7 @@ impl TlsSettings {
         }
         let first: Vec<_> = chain.into_iter().take(1).collect();
         let config = |versions: &[&'static SupportedProtocolVersion]| {
-            ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
                 .with_protocol_versions(versions)?
                 .with_no_client_auth()
                 .with_single_cert(first.clone(), key.clone_key())

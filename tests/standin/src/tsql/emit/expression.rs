@@ -6,7 +6,9 @@ use crate::{
     tsql::{convert, kind, parse::not_supported},
     value::SqlType,
 };
-use sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, Ident, UnaryOperator, Value};
+use sqlparser::ast::{
+    BinaryOperator, CastKind, DataType, Expr, Ident, InTarget, UnaryOperator, Value,
+};
 
 /// The collation for comparisons of text, which ignores case and spaces at the end.
 const COLLATE: &str = "COLLATE TSQL";
@@ -67,7 +69,7 @@ impl Emitter<'_> {
         let sql = match expression {
             Expr::IsNull(expr) => format!("({} IS NULL)", self.expression(expr)?.sql),
             Expr::IsNotNull(expr) => format!("({} IS NOT NULL)", self.expression(expr)?.sql),
-            Expr::InList { expr, list, negated } => {
+            Expr::In { expr, target: InTarget::List(list), negated, global: false } => {
                 let list = list
                     .iter()
                     .map(|e| self.expression(e).map(|p| p.sql))
@@ -79,7 +81,7 @@ impl Emitter<'_> {
                     list.join(", ")
                 )
             }
-            Expr::InSubquery { expr, subquery, negated } => {
+            Expr::In { expr, target: InTarget::Subquery(subquery), negated, global: false } => {
                 let (query, _) = self.query(subquery)?;
                 format!("({} {COLLATE} {}IN ({query}))", self.expression(expr)?.sql, not(negated))
             }

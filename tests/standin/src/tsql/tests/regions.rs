@@ -172,7 +172,7 @@ async fn a_distant_copy_becomes_synchronized_while_clients_keep_writing_and_has_
             (login(&fleet.servers["p-0"], "sa", "").await.unwrap(), acknowledged.clone());
         writers.spawn(async move {
             sleep(Duration::from_millis(30 * writer)).await;
-            for id in writer * 1_000_000.. {
+            for id in writer * 1_000_000..(writer + 1) * 1_000_000 {
                 run(&mut session, &format!("INSERT INTO shop.dbo.t VALUES ({id})")).await.fine();
                 *count.lock().unwrap() += 1;
             }

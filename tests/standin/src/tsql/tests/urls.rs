@@ -10,14 +10,14 @@ use http::{Request, Response};
 use http_body_util::Full;
 use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
-use rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer};
+use rustls::{ServerConfig, pki_types::PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
 /// Serves the one object `a$b c`, which is so small that it is read at once. Returns the CA.
 async fn bucket(net: &SimNet, object: Bytes) -> String {
     let made = rcgen::generate_simple_self_signed(["store".to_string()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
