@@ -71,6 +71,8 @@ jobs:
       - name: room for the images of SQL Server on three nodes
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: rustup toolchain install --no-self-update
+      - uses: actions/setup-python@6d4fd22b20465ccc0f7354476588e8df7c9ca0e0 # v7.1.0
+        with: {python-version-file: .python-version}
       - name: the commands of the quickstart
         run: |
           # shellcheck disable=SC2016 # The backticks are those of Markdown.

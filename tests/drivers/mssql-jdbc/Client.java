@@ -1,7 +1,3 @@
-import java.io.BufferedReader;
-import java.io.IOException;
-import java.io.InputStreamReader;
-import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -10,15 +6,14 @@ import java.sql.SQLException;
 final class Client {
   private Client() {}
 
-  public static void main(String[] arguments) throws IOException {
-    var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-    for (var batch = input.readLine(); batch != null; batch = input.readLine()) {
+  static void main() {
+    for (var batch = IO.readln(); batch != null; batch = IO.readln()) {
       try (var connection = DriverManager.getConnection(System.getenv("CONNECTION"))) {
-        for (; batch != null; batch = input.readLine()) {
-          System.out.println("ok " + run(connection, batch));
+        for (; batch != null; batch = IO.readln()) {
+          IO.println("ok " + run(connection, batch));
         }
       } catch (SQLException error) {
-        System.out.println("error " + error.toString().replace('\n', ' '));
+        IO.println("error " + error.toString().replace('\n', ' '));
       }
     }
   }

@@ -36,9 +36,9 @@ const CLUSTER: [Requirement; 7] = [
         remedy: "use a virtual machine, or a container with --privileged.",
     },
     Requirement {
-        probe: "python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))'",
-        cause: "the installer of Kubernetes needs Python 3.10 or later as python3",
-        remedy: "apt-get install python3",
+        probe: "python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'",
+        cause: "the installer of Kubernetes needs Python 3.15 or later as python3",
+        remedy: "install Python 3.15 or later, and put it first on the PATH.",
     },
     Requirement {
         probe: r#"test "$(df --output=avail --block-size=1G "${CARGO_HOME:-$HOME}" | tail -1)" -ge 8"#,
@@ -48,9 +48,21 @@ const CLUSTER: [Requirement; 7] = [
 ];
 
 const GO: Requirement = Requirement {
-    probe: "go version",
-    cause: "the S3 server is compiled from Go, and there is no go on the PATH",
-    remedy: "install Go 1.26 or later. `cargo lab demo` alone works without it.",
+    probe: r#"test "$(go version | cut -d. -f2 | cut -c-2)" -ge 27"#,
+    cause: "the S3 server is compiled from Go, and there is no Go 1.27 on the PATH",
+    remedy: "install Go 1.27 or later. `cargo lab demo` alone works without it.",
+};
+
+const NODE: Requirement = Requirement {
+    probe: "node --eval 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' && npm -v",
+    cause: "Azurite needs Node.js 26 and npm, and they are not on the PATH",
+    remedy: "install Node.js 26 or later, with npm.",
+};
+
+const JAVA: Requirement = Requirement {
+    probe: "javac --release 25 --version && mvn --version",
+    cause: "the JDBC client needs a JDK 25 and Maven, and they are not on the PATH",
+    remedy: "install a JDK 25 or later, and Maven 3.10.",
 };
 
 /// The requirements of a command line of the lab.
@@ -58,7 +70,12 @@ fn of(words: &[&str]) -> Vec<&'static Requirement> {
     match words {
         _ if words.contains(&"--help") || words.contains(&"-h") => vec![],
         ["--region", _, rest @ ..] => of(rest),
-        ["bench" | "install" | "test" | "tiers", ..] | ["demo", "disaster" | "import"] => {
+        ["test", ..] if words.contains(&"--long") || words.contains(&"drivers") => {
+            CLUSTER.iter().chain([&GO, &NODE, &JAVA]).collect()
+        }
+        ["test" | "tiers", ..] => CLUSTER.iter().chain([&GO, &NODE]).collect(),
+        ["store", ..] if words.contains(&"--azure") => vec![&NODE],
+        ["bench" | "install", ..] | ["demo", "disaster" | "import"] => {
             CLUSTER.iter().chain([&GO]).collect()
         }
         ["demo" | "prepare" | "up", ..] => CLUSTER.iter().collect(),
@@ -84,19 +101,23 @@ mod tests {
 
     #[test]
     fn a_command_needs_only_what_it_uses() {
-        for (line, cluster, go) in [
-            ("demo", true, false),
-            ("demo upgrade", true, false),
-            ("demo disaster", true, true),
-            ("--region west up", true, false),
-            ("test --all", true, true),
-            ("test --help", false, false),
-            ("kubectl get pods", false, false),
-            ("image quorate.tar", false, false),
+        for (line, expected) in [
+            ("demo", "id"),
+            ("demo upgrade", "id"),
+            ("demo disaster", "id go"),
+            ("--region west up", "id"),
+            ("test --all", "id go node"),
+            ("test --only drivers", "id go node javac"),
+            ("test --long", "id go node javac"),
+            ("store shop --azure", "node"),
+            ("test --help", ""),
+            ("kubectl get pods", ""),
+            ("image quorate.tar", ""),
         ] {
             let needed = of(&line.split(' ').collect::<Vec<_>>());
-            let has = |probe: &str| needed.iter().any(|it| it.probe.contains(probe));
-            assert_eq!((has("id -u"), has("go version")), (cluster, go), "{line}");
+            let mut programs = vec!["id", "go", "node", "javac"];
+            programs.retain(|name| needed.iter().any(|it| it.probe.contains(&format!("{name} "))));
+            assert_eq!(programs.join(" "), expected, "{line}");
         }
     }
 }

@@ -9,7 +9,7 @@ import rattler
 
 async def main(directory, packages):
     machine = rattler.VirtualPackage.detect()
-    platforms = [rattler.Platform.current(), "noarch"]
+    platforms = [rattler.Subdir.current(), "noarch"]
     print("reading the list of packages", flush=True)
     found = await rattler.solve(["conda-forge"], packages, platforms=platforms, virtual_packages=machine)
     print(f"downloading {len(found)} packages, {sum(it.size for it in found) >> 20} MiB", flush=True)

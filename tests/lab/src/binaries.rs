@@ -23,7 +23,7 @@ const PACKAGES: [&str; 9] = [
     "kubernetes-server==1.34.3",
 ];
 /// The installer for packages of conda-forge.
-const INSTALLER: &str = "py-rattler==0.28.0";
+const INSTALLER: &str = "py-rattler==0.30.2";
 const INSTALL: &str = include_str!("../programs/kubernetes.py");
 
 #[derive(Debug, Clone)]

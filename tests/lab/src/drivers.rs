@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::error::{AtPath as _, Result};
 use crate::progress::Progress;
-use crate::{binaries, go, install, packages, python, shell};
+use crate::{binaries, go, install, python};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Driver {
@@ -55,17 +55,6 @@ impl Driver {
         }
     }
 
-    /// Debian's packages for the tools that this machine lacks.
-    fn missing_packages(self) -> Vec<&'static str> {
-        let tools: &[_] = match self {
-            Self::Go | Self::Python => &[],
-            Self::Jdbc => &[("javac", "default-jdk-headless"), ("mvn", "maven")],
-            Self::Tedious => &[("npm", "npm")],
-        };
-        let works = |tool| shell::output(Command::new(tool).arg("--version")).is_ok();
-        tools.iter().filter(|(tool, _)| !works(tool)).map(|(_, package)| *package).collect()
-    }
-
     /// The programs, with their arguments, that fetch the driver, and check and build the client.
     fn steps(self) -> &'static [(&'static str, &'static [&'static str])] {
         match self {
@@ -73,7 +62,7 @@ impl Driver {
             Self::Jdbc => &[
                 ("mvn", &["--batch-mode", "dependency:copy-dependencies"]),
                 ("sha256sum", &["--check", "SHA256SUMS"]),
-                ("javac", &["-Xlint:all", "-Werror", "--release=11", "Client.java"]),
+                ("javac", &["-Xlint:all", "-Werror", "--release=25", "Client.java"]),
             ],
             Self::Python => &[],
             Self::Tedious => &[
@@ -89,8 +78,6 @@ impl Driver {
 
     /// Builds the folder `name` with the tools and steps of this driver.
     fn build_in(self, parent: &str, name: &str, progress: Progress) -> Result<PathBuf> {
-        packages::install(&self.missing_packages(), progress)?;
-
         let source = files(&binaries::workspace()?.join(parent).join(name))?;
         let steps = format!("{:?}", self.steps());
         let parts = source.iter().map(|(file, bytes)| (file.as_str(), bytes.as_slice()));

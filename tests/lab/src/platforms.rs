@@ -7,9 +7,6 @@ use crate::error::Result;
 use crate::progress::Progress;
 use crate::{binaries, go, install};
 
-/// Argo CD's engine needs it. An older `go` fetches it like a module.
-const TOOLCHAIN: &str = "go1.27.3";
-
 /// Builds and lints the programs, and returns their folder. Only the first time takes minutes, and
 /// needs the network.
 pub(crate) fn build(progress: Progress) -> Result<PathBuf> {
@@ -19,7 +16,6 @@ pub(crate) fn build(progress: Progress) -> Result<PathBuf> {
     let build = ["build", "-ldflags=-s -w", "-o", &folder.to_string_lossy()];
     for arguments in [build.as_slice(), &["vet"]] {
         let mut command = go::command(&source, arguments);
-        command.env("GOTOOLCHAIN", TOOLCHAIN);
         install::download(&mut command, &cache, "building tests/lab/platforms", progress)?;
     }
     Ok(folder)

@@ -45,7 +45,10 @@ pub(crate) fn interpreter(progress: Progress) -> Result<PathBuf> {
 /// The folder with the programs of a virtual environment that has these packages. The list has to
 /// name everything that they need.
 pub(crate) fn environment(name: &str, requirements: &str, progress: Progress) -> Result<PathBuf> {
-    let folder = install::once(&format!("python-{name}"), requirements, |folder| {
+    // An environment works only with the Python that has made it.
+    let version = shell::output(Command::new("python3").arg("--version"))?;
+    let key = format!("{version}{requirements}");
+    let folder = install::once(&format!("python-{name}"), &key, |folder| {
         let what = format!("installing Python packages ({name})");
         progress.say(&what);
         // An environment that was left half made is of no use. Pip keeps what it has downloaded.
