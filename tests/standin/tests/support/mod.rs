@@ -106,6 +106,8 @@ impl ScriptSession {
         match sql {
             "BEGIN TRANSACTION" | "BEGIN TRAN" => self.transactions += 1,
             "COMMIT TRAN" | "ROLLBACK TRAN" => self.transactions = 0,
+            // mssql-python sends this when a connection is closed.
+            "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" => self.transactions = 0,
             _ => return false,
         }
         true
