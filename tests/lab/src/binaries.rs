@@ -73,23 +73,15 @@ pub(crate) fn fingerprint<'a>(parts: impl IntoIterator<Item = (&'a str, &'a [u8]
 
 /// Installs [`PACKAGES`], unless they are in the cache.
 pub(crate) fn packaged(progress: Progress) -> Result<Binaries> {
-    from_conda_forge("Kubernetes", &PACKAGES, progress)
-}
-
-pub(crate) fn from_conda_forge(
-    name: &str,
-    packages: &[&str],
-    progress: Progress,
-) -> Result<Binaries> {
-    let folder = install::once(&name.to_lowercase(), &packages.join(" "), |folder| {
+    let folder = install::once("kubernetes", &PACKAGES.join(" "), |folder| {
         let python = python::environment("rattler", INSTALLER, progress)?;
-        let what = format!("installing {name}");
-        progress.say(&what);
+        let what = "installing Kubernetes";
+        progress.say(what);
         let mut command = Command::new(python.join("python"));
-        command.args(["-c", INSTALL]).arg(folder).args(packages);
+        command.args(["-c", INSTALL]).arg(folder).args(PACKAGES);
         // A package that has arrived stays here, also if the installer dies.
         command.env("RATTLER_CACHE_DIR", cache()?.join("conda"));
-        install::download(&mut command, folder, &what, progress)
+        install::download(&mut command, folder, what, progress)
     })?;
     Ok(Binaries { programs: folder.join("bin") })
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::{Tier, mutants, report, run::Run};
 use crate::binaries::{self, Binaries};
 use crate::error::{AtPath as _, Error, Result};
-use crate::{parallel, shell};
+use crate::{install, parallel, shell};
 
 const STORIES: &str = ".config/deferred-stories.txt";
 const OTHERS: &str = ".config/deferred-tests.txt";
@@ -20,8 +20,6 @@ const HEADER: &str = "\
 # Written by `cargo lab tiers`. These stories wait for `cargo lab test --all`. Each has the processor seconds that it took while its
 # lines were counted, and the number of lines of src/ that it reaches and no story before a merge does.
 ";
-/// It reads what the compiler in `rust-toolchain.toml` writes (`rustc -vV`).
-const LLVM: &str = "llvm-tools==22.1.2";
 /// A story that takes less than this share of the average runs before a merge in any case.
 const CHEAP: f64 = 0.25;
 /// The share of the time of all stories that those before a merge may take. To reach the last two
@@ -54,7 +52,7 @@ struct Story {
 
 /// Plays all stories with counters in the operator, and writes the list.
 pub(super) fn choose(run: &Run<'_>) -> Result<()> {
-    let llvm = binaries::from_conda_forge("LLVM", &[LLVM], run.progress)?;
+    let llvm = llvm_tools(run)?;
     run.install_tools()?;
     let counts = run.logs.join("counts");
     fs::create_dir_all(&counts).at(&counts)?;
@@ -104,6 +102,17 @@ pub(super) fn choose(run: &Run<'_>) -> Result<()> {
         ));
     }
     Ok(())
+}
+
+/// Installs the compiler's own LLVM programs. Another version cannot read its counts.
+fn llvm_tools(run: &Run<'_>) -> Result<Binaries> {
+    let mut add = Command::new("rustup");
+    add.args(["component", "add", "llvm-tools"]).current_dir(run.build.tree());
+    install::download(&mut add, &run.logs, "installing LLVM's tools", run.progress)?;
+    let mut rustc = Command::new("rustc");
+    rustc.arg("--print=target-libdir").current_dir(run.build.tree());
+    let libraries = shell::output(&mut rustc)?;
+    Ok(Binaries { programs: Path::new(libraries.trim()).with_file_name("bin") })
 }
 
 fn processor_time(file: &Path) -> Result<f64> {
