@@ -35,17 +35,19 @@ const CLUSTER: [Requirement; 7] = [
         cause: "the nodes need control groups, and /sys/fs/cgroup is not writable",
         remedy: "use a virtual machine, or a container with --privileged.",
     },
-    Requirement {
-        probe: "python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'",
-        cause: "the installer of Kubernetes needs Python 3.15 or later as python3",
-        remedy: "install Python 3.15 or later, and put it first on the PATH.",
-    },
+    PYTHON,
     Requirement {
         probe: r#"test "$(df --output=avail --block-size=1G "${CARGO_HOME:-$HOME}" | tail -1)" -ge 8"#,
         cause: "the disk with Cargo's home has less than 8 GiB free",
         remedy: "free some space, or set CARGO_HOME and QUORATE_CACHE to folders on another disk.",
     },
 ];
+
+const PYTHON: Requirement = Requirement {
+    probe: "python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))'",
+    cause: "the installer of Kubernetes needs Python 3.15 or later as python3, with venv",
+    remedy: "install Python 3.15 or later with its module venv, and put it first on the PATH.",
+};
 
 const GO: Requirement = Requirement {
     probe: r#"test "$(go version | cut -d. -f2 | cut -c-2)" -ge 27"#,
@@ -73,7 +75,8 @@ fn of(words: &[&str]) -> Vec<&'static Requirement> {
         ["test", ..] if words.contains(&"--long") || words.contains(&"drivers") => {
             CLUSTER.iter().chain([&GO, &NODE, &JAVA]).collect()
         }
-        ["test" | "tiers", ..] => CLUSTER.iter().chain([&GO, &NODE]).collect(),
+        ["release", ..] if words.contains(&"--no-test") => vec![&PYTHON],
+        ["release" | "test" | "tiers", ..] => CLUSTER.iter().chain([&GO, &NODE]).collect(),
         ["store", ..] if words.contains(&"--azure") => vec![&NODE],
         ["bench" | "install", ..] | ["demo", "disaster" | "import"] => {
             CLUSTER.iter().chain([&GO]).collect()
@@ -102,20 +105,22 @@ mod tests {
     #[test]
     fn a_command_needs_only_what_it_uses() {
         for (line, expected) in [
-            ("demo", "id"),
-            ("demo upgrade", "id"),
-            ("demo disaster", "id go"),
-            ("--region west up", "id"),
-            ("test --all", "id go node"),
-            ("test --only drivers", "id go node javac"),
-            ("test --long", "id go node javac"),
+            ("demo", "id python3"),
+            ("demo upgrade", "id python3"),
+            ("demo disaster", "id python3 go"),
+            ("--region west up", "id python3"),
+            ("test --all", "id python3 go node"),
+            ("test --only drivers", "id python3 go node javac"),
+            ("test --long", "id python3 go node javac"),
+            ("release 0.1.0", "id python3 go node"),
+            ("release 0.1.0 --no-test", "python3"),
             ("store shop --azure", "node"),
             ("test --help", ""),
             ("kubectl get pods", ""),
             ("image quorate.tar", ""),
         ] {
             let needed = of(&line.split(' ').collect::<Vec<_>>());
-            let mut programs = vec!["id", "go", "node", "javac"];
+            let mut programs = vec!["id", "python3", "go", "node", "javac"];
             programs.retain(|name| needed.iter().any(|it| it.probe.contains(&format!("{name} "))));
             assert_eq!(programs.join(" "), expected, "{line}");
         }

@@ -54,10 +54,7 @@ pub(crate) fn environment(name: &str, requirements: &str, progress: Progress) ->
         // An environment that was left half made is of no use. Pip keeps what it has downloaded.
         let mut make = Command::new("python3");
         make.args(["-m", "venv", "--clear"]).arg(folder);
-        if shell::output(&mut make).is_err() {
-            packages::install(&["python3-venv"], progress)?;
-            shell::output(&mut make)?;
-        }
+        shell::output(&mut make)?;
         let file = folder.join("requirements.txt");
         fs::write(&file, requirements).at(&file)?;
         let mut pip = Command::new(folder.join("bin/python"));
