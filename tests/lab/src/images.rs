@@ -129,12 +129,21 @@ fn with_libraries(
     files: &[(&str, PathBuf)],
 ) -> Result<PathBuf> {
     let needed = shell::output(Command::new("ldd").arg(program))?;
-    let libraries: Vec<_> = needed
-        .split_whitespace()
-        .filter_map(|word| Some((word.strip_prefix('/')?, PathBuf::from(word))))
-        .chain(files.iter().cloned())
-        .collect();
-    archive(&Recipe { tools: &libraries, ..Recipe::new(name, program, path) }, &binaries::cache()?)
+    let libraries: Vec<_> = needed.lines().filter_map(library).collect();
+    let libraries = libraries.iter().map(|(to, from)| (to.as_str(), from.clone()));
+    let tools: Vec<_> = libraries.chain(files.iter().cloned()).collect();
+    archive(&Recipe { tools: &tools, ..Recipe::new(name, program, path) }, &binaries::cache()?)
+}
+
+/// For a line of `ldd`: where the file belongs in an image, and where it is on this machine.
+///
+/// The machine may find a library through `ld.so.conf`. An image has only the standard folders.
+fn library(line: &str) -> Option<(String, PathBuf)> {
+    match line.split_whitespace().collect::<Vec<_>>().as_slice() {
+        [name, "=>", path, _] => Some((format!("lib/x86_64-linux-gnu/{name}"), path.into())),
+        [loader, _] => Some((loader.strip_prefix('/')?.into(), loader.into())),
+        _ => None,
+    }
 }
 
 /// Builds the programs of this tree, which are static, and their images.
