@@ -10,36 +10,22 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/controller-runtime/pkg/client/config"
-	"sigs.k8s.io/kube-network-policies/pkg/api"
-	"sigs.k8s.io/kube-network-policies/pkg/dataplane"
 	"sigs.k8s.io/kube-network-policies/pkg/networkpolicy"
-	"sigs.k8s.io/kube-network-policies/pkg/podinfo"
 )
 
 func main() {
 	flag.Parse()
-	node := flag.Arg(0)
 	ctx := context.Background()
 	cluster := kubernetes.NewForConfigOrDie(config.GetConfigOrDie())
 	watches := informers.NewSharedInformerFactory(cluster, 0)
-	namespaces := watches.Core().V1().Namespaces()
-	pods := watches.Core().V1().Pods()
+	core := watches.Core().V1()
 	policies := watches.Networking().V1().NetworkPolicies()
-
-	// The nodes have no NRI, so only the API server knows the address of a pod.
-	addresses := must(podinfo.NewInformerResolver(pods.Informer()))
-	labels := must(podinfo.NewInformerProvider(pods, namespaces, nil, nil, []podinfo.IPResolver{addresses}))
-	rules := networkpolicy.NewStandardNetworkPolicy(node, namespaces, pods, policies)
-	engine := networkpolicy.NewPolicyEngine(labels, []api.PolicyEvaluator{rules})
-	engine.SetNodeName(node)
-	controller := must(dataplane.NewController(engine, dataplane.Config{QueueID: 100}))
-	watches.Start(ctx.Done())
-	log.Fatal(controller.Run(ctx))
-}
-
-func must[T any](value T, err error) T {
+	// The nodes have no NRI. But with NRIdisabled, v0.8.0 panics at the first address that is not a pod's.
+	settings := networkpolicy.Config{QueueID: 100, NodeName: flag.Arg(0)}
+	controller, err := networkpolicy.NewController(cluster, policies, core.Namespaces(), core.Pods(), nil, nil, nil, nil, settings)
 	if err != nil {
 		log.Fatal(err)
 	}
-	return value
+	watches.Start(ctx.Done())
+	log.Fatal(controller.Run(ctx))
 }
