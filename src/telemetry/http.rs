@@ -105,7 +105,7 @@ impl Health {
         }
     }
 
-    fn kept(&self, namespace: &str, name: &str) -> Option<String> {
+    pub fn kept(&self, namespace: &str, name: &str) -> Option<String> {
         let kept = self.kept.lock();
         let found = kept.iter().find(|((of, known), _)| of == namespace && known == name);
         found.map(|(_, observation)| observation.clone())

@@ -1,4 +1,4 @@
-//! Updates of Quorate itself: from a release to the version of this tree, and back.
+//! Updates of Quorate itself: from a release to the version of this tree.
 //!
 //! `QUORATE_RELEASED` names the folder in which the lab has built the release.
 //! `cargo lab test --only versions` runs these tests.
@@ -126,17 +126,4 @@ fn an_update_is_not_noticed_and_the_group_of_a_release_fails_over_afterwards() {
             .all(|at| group["status"]["replicas"][at]["format"] == Format::CURRENT.number)
             .then_some(())
     });
-}
-
-/// It takes the group that the update has left, or makes one on a new lab.
-#[test]
-#[ignore = "needs the lab"]
-fn the_way_back_is_not_noticed_and_the_group_fails_over_afterwards() {
-    let newer = Version::of_this_tree();
-    deploy(&newer.source, &newer.tag, SERVER_SIDE);
-    // Today's example differs from the release's, and would begin a rolling update of that group.
-    if try_group().is_err() {
-        newer.apply_example();
-    }
-    Version::released().replace_the_operator();
 }

@@ -32,7 +32,7 @@ fn text(path: &str) -> String {
 /// The folder of each release.
 fn releases() -> Vec<String> {
     let found = files("crds/released");
-    for release in ["c68f967", "4204bb0", "621f7de8", "20112db7"] {
+    for release in ["c68f967", "4204bb0", "621f7de8", "20112db7", "19a0a39b"] {
         assert!(found.iter().any(|name| name == release), "crds/released lacks {release}");
     }
     found.iter().map(|release| format!("crds/released/{release}")).collect()

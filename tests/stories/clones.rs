@@ -1,5 +1,6 @@
 //! Namespaces that are restored under another name (docs/guides/snapshots.md).
 
+use crate::releases::Release;
 use crate::{
     recovery,
     releases::recording::Recording,
@@ -10,7 +11,6 @@ use crate::{
     twins::regions::Regions,
     world::effects::{EDGES, at_effects},
 };
-use quorate_released::Release;
 use serde_json::json;
 use std::collections::BTreeSet;
 

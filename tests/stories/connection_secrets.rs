@@ -43,7 +43,7 @@ async fn a_generated_password_stays_until_its_secret_is_deleted_and_a_new_ca_is_
     assert_eq!(connect(&stage, "orders").await.unwrap(), "orders-0");
     let first = key(&stage, "password");
     stage.delete_group().await;
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.apply();
     stage.becomes_ready().await;
     assert_eq!(key(&stage, "password"), first);

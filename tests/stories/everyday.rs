@@ -110,7 +110,7 @@ async fn an_update_that_was_taken_back_is_not_called_completed() {
         })
         .await;
     stage.change(|spec| *spec = before);
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.until("its end", seconds(300), |stage| !stage.events("UpdateReverted").is_empty()).await;
     assert!(stage.events("UpdateCompleted").is_empty());
 }
@@ -162,7 +162,7 @@ async fn a_spec_that_is_too_large_stalls_its_part_and_the_group_still_fails_over
         })
         .await;
     assert!(stage.group()["status"].to_string().len() < 20_000);
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.pass(seconds(20)).await;
     stage.kill("orders-0");
     stage.routed_elsewhere("orders-0", seconds(30)).await;

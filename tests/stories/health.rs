@@ -110,7 +110,7 @@ async fn a_cause_that_follows_the_role_moves_it_once_until_a_person_asks() {
     stage.cure("orders-0");
     stage.becomes_ready().await;
     let second = stage.routed();
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.hang(&second);
     is_unavailable(&stage, "PrimaryUnhealthy", "the data or load may be the cause").await;
     stage.pass(seconds(40)).await;

@@ -152,7 +152,7 @@ async fn correcting_the_image_of_quorate_itself_starts_the_pods_that_wait_for_it
     stage.apply();
     stage.pass(seconds(60)).await;
     assert!(stage.message("Ready").contains("ImagePullBackOff"));
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.becomes_ready_within(seconds(90)).await;
 }
 
@@ -167,7 +167,7 @@ async fn correcting_the_image_of_quorate_itself_starts_a_script_that_waits_for_i
     stage.upgrade(|_| {});
     let says = |it: &Stage| it.rolling_upgrade()["status"].to_string().contains("ScriptNotStarted");
     stage.until("the script waits", seconds(200), says).await;
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage
         .until("the upgrade goes on", seconds(200), |it| {
             it.step() == "Soaking" || it.step() == "Succeeded"

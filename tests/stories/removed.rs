@@ -62,7 +62,7 @@ async fn a_database_that_was_taken_out_stays_usable_and_comes_back_with_its_copi
         "DROP DATABASE [orders]; RESTORE DATABASE [orders] FROM DISK = N'/backup/a.bak';",
     )
     .await;
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.pass(seconds(20)).await;
     assert!(stage.events("CopyDropped").is_empty());
     dba(&stage, "orders-0", &format!("BACKUP DATABASE [orders] TO DISK = N'NUL'; {ADD}")).await;

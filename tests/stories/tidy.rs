@@ -152,7 +152,7 @@ async fn only_old_entries_of_quorate_leave_msdb_and_a_refusal_is_reported() {
     assert!(stage.is_ready());
 
     stage.host.door().refuse(None);
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     stage.pass(TRIMMED).await;
     assert_eq!([entries("orders-0", old).await, entries("orders-1", old).await], [0, 0]);
     assert_eq!(entries("orders-0", "user_name = N'sa'").await, 1);

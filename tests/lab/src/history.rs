@@ -10,7 +10,7 @@ use crate::progress::Progress;
 use crate::{binaries, shell};
 
 /// The commits that count as released, the oldest first (`docs/design/formats.md`).
-pub(crate) const RELEASES: [&str; 4] = ["c68f967", "4204bb0", "621f7de8", "20112db7"];
+pub(crate) const RELEASES: [&str; 5] = ["c68f967", "4204bb0", "621f7de8", "20112db7", "19a0a39b"];
 
 /// Builds a release unless it is in the cache. Returns a folder with the name of the commit, which
 /// has the program `quorate` and its `source`.

@@ -58,13 +58,7 @@ impl<S: Subscriber> Layer<S> for Lines {
                 words.message
             ));
         }
-        let who = event
-            .metadata()
-            .target()
-            .trim_start_matches("quorate_released::")
-            .split("::")
-            .next()
-            .unwrap_or_default();
+        let who = event.metadata().target().split("::").next().unwrap_or_default();
         self.0.note(who, format!("{}{}", words.message, words.fields));
     }
 }

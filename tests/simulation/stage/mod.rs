@@ -42,7 +42,6 @@ use crate::world::{
 pub use crate::world::{budget::budget, is_long, seeds};
 use ledger::Ledger;
 use operator::Operator;
-use quorate_released::Release;
 use serde_json::{Value, json};
 use standin::{
     faults::{FailoverEngine, Faults, Switches},
@@ -62,6 +61,8 @@ static CRDS: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| {
     let generate = || serde_json::to_string(&quorate::api::crds().unwrap()).unwrap();
     serde_json::from_str(&shared::text("crds", generate)).unwrap()
 });
+/// The image of the operator, unless a story names another one.
+const IMAGE: &str = "quorate:1";
 /// How often a story that waits checks its condition.
 const LOOK: Duration = Duration::from_millis(50);
 
@@ -111,21 +112,14 @@ pub struct Setup {
     pub switches: Switches,
     /// The manifest of the group.
     pub desired: Value,
-    /// The release that is installed. `None`: this tree is.
-    pub release: Option<Release>,
+    /// The image of the operator.
+    pub image: String,
 }
 
 impl Setup {
     /// Three synchronous replicas.
     pub fn new(seed: u64) -> Self {
-        // That shows whether a story fails on the last release.
-        let release = std::env::var_os("QUORATE_ON_LAST_RELEASE").map(|_| Release::LAST);
-        Self { seed, switches: Switches::default(), desired: desired(3), release }
-    }
-
-    /// Begins with a released version of Quorate.
-    pub fn release(self, release: Release) -> Self {
-        Self { release: Some(release), ..self }
+        Self { seed, switches: Switches::default(), desired: desired(3), image: IMAGE.into() }
     }
 
     /// Only clients commit, as between two flushes of Query Store.
@@ -196,9 +190,10 @@ impl Stage {
     }
 
     fn on(plane: ControlPlane, net: SimNet, setup: Setup, lives: u64) -> Self {
-        let Setup { seed, switches, desired, release } = setup;
+        let Setup { seed, switches, desired, image } = setup;
         let log = log::start(&plane.history);
-        let image = Arc::new(Mutex::new(install(&plane, release)));
+        CRDS.iter().for_each(|(_, crd)| plane.api.install(crd));
+        let image = Arc::new(Mutex::new(image));
         let host = SqlHost::new(
             plane.api.clone(),
             plane.history.clone(),
@@ -457,14 +452,6 @@ impl Drop for Stage {
     fn drop(&mut self) {
         println!("{} statements so far", crate::world::budget::spent());
     }
-}
-
-/// Installs the CRDs of a release, or those of this tree. Returns the image of its operator.
-fn install(plane: &ControlPlane, release: Option<Release>) -> String {
-    // Stories also look for the kinds that a release does not have.
-    CRDS.iter().for_each(|(_, crd)| plane.api.install(crd));
-    release.into_iter().flat_map(Release::crds).for_each(|crd| plane.api.install(&crd));
-    release.map_or_else(|| "quorate:1".into(), Release::image)
 }
 
 /// Status and reason of a condition of an object.

@@ -2,7 +2,7 @@
 //! identity and its own link.
 
 use super::{Stage, shared};
-use crate::world::{apiserver::link::Link, containers::for_release, effects::Effects};
+use crate::world::{apiserver::link::Link, effects::Effects};
 use futures::{FutureExt, future::BoxFuture};
 use quorate::{
     controller::{self, Options},
@@ -11,7 +11,6 @@ use quorate::{
     sql::{Dial, Stream},
     telemetry::Health,
 };
-use quorate_released::{self as released, Release};
 use rcgen::KeyPair;
 use standin::net::SharedNetwork;
 use std::{
@@ -40,8 +39,6 @@ pub struct Operator {
     /// Its connection to the API server.
     pub link: Link,
     health: Arc<Health>,
-    /// The health port of a released version.
-    released_port: Option<axum::Router>,
     stop: oneshot::Sender<()>,
     run: JoinHandle<End>,
 }
@@ -83,45 +80,16 @@ impl Stage {
         let (stop, stopped) = oneshot::channel::<()>();
         // The operator also stops if the sender is dropped.
         let stopped = stopped.map(drop).boxed();
-        let (run, released_port) = match Release::of_image(&options.prepare_image) {
-            None => {
-                link.bind_role();
-                (tokio::spawn(controller::run(options, stopped)), None)
-            }
-            Some(release) => {
-                let process = release.operator(released_options(options), stopped);
-                let end =
-                    process.has_lost_lease.map(|lost| if lost { End::Lost } else { End::Released });
-                (tokio::spawn(end), Some(process.health_port))
-            }
-        };
-        self.operators
-            .lock()
-            .unwrap()
-            .insert(name.into(), Operator { link, health, released_port, stop, run });
+        link.bind_role();
+        let run = tokio::spawn(controller::run(options, stopped));
+        self.operators.lock().unwrap().insert(name.into(), Operator { link, health, stop, run });
     }
 
-    /// Applies the CRDs of a release, or those of this tree. Operators that start from now on have
-    /// that version.
-    pub fn install(&self, release: Option<Release>) {
-        *self.image.lock().unwrap() = super::install(&self.plane, release);
-    }
-
-    /// Replaces the operator by that of a release, or by that of this tree.
-    pub async fn update_to(&self, release: Option<Release>) {
-        self.install(release);
+    /// Replaces the operator by one with the usual image, as a rollout of its Deployment does.
+    pub async fn replace_operator(&self) {
+        *self.image.lock().unwrap() = super::IMAGE.into();
         self.stop("operator").await;
         self.start("operator");
-    }
-
-    /// What the health port of a released operator answers at a path.
-    pub async fn released_answer(&self, name: &str, path: &str) -> String {
-        let port = self.operators.lock().unwrap()[name].released_port.clone().unwrap();
-        let peer = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
-        let request =
-            http::Request::get(path).extension(peer).body(axum::body::Body::empty()).unwrap();
-        let body = tower::ServiceExt::oneshot(port, request).await.unwrap().into_body();
-        String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().into()).unwrap()
     }
 
     /// What an operator tells Prometheus.
@@ -210,17 +178,6 @@ impl Stage {
         sleep(LAST_BREATH).await;
         self.crash(name).await;
         true
-    }
-}
-
-fn released_options(options: Options) -> released::Options {
-    released::Options {
-        client: options.client,
-        dial: for_release(options.dialer),
-        identity: options.identity,
-        wall: options.wall,
-        random: options.random,
-        new_key: options.new_key,
     }
 }
 

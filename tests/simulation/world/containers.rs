@@ -14,7 +14,6 @@ use quorate::{
         script::{self, Order, ParsedScript},
     },
 };
-use quorate_released::{self as released, Release};
 use serde_json::Value;
 use standin::{net::SharedNetwork, sim::SimNet};
 use std::{
@@ -173,18 +172,8 @@ impl Containers {
             say: Arc::new(move |line| history.note(pod.clone(), line.to_owned())),
             metrics: self.metrics.clone(),
         };
-        let image = container.object["spec"]["containers"][0]["image"].as_str().unwrap_or_default();
-        let run = match Release::of_image(image) {
-            Some(release) => {
-                let World { dialer, read, now, say, .. } = world;
-                release
-                    .backup_pod(order, released::Pod { dial: for_release(dialer), read, now, say })
-            }
-            None => {
-                let run = backup::run(serde_json::from_value(order).unwrap(), world);
-                run.map(|outcome| serde_json::to_string(&outcome).unwrap()).boxed()
-            }
-        };
+        let run = backup::run(serde_json::from_value(order).unwrap(), world);
+        let run = run.map(|outcome| serde_json::to_string(&outcome).unwrap()).boxed();
         let words = tokio::select! {
             biased;
             _ = stop.changed() => return FAILED,
@@ -317,14 +306,6 @@ impl Dial for Way {
     fn dial<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Stream>> {
         async move { Ok(Box::new(self.0.dial(host, port).await?) as Stream) }.boxed()
     }
-}
-
-/// The same connections for a released version, which has its own types.
-pub fn for_release(dialer: Arc<dyn Dial>) -> released::Dial {
-    Arc::new(move |host, port| {
-        let dialer = dialer.clone();
-        async move { Ok(Box::new(dialer.dial(&host, port).await?) as released::Stream) }.boxed()
-    })
 }
 
 /// The volume that is mounted at a folder of the container.

@@ -1,11 +1,11 @@
 //! Upgrades with `spec.geo` that the release of format 1 has begun.
 
+use super::Release;
 use super::{recorded::started, recording::Recording};
 use crate::{
     stage::{Setup, Stage, budget, clients::Writer, in_a_world_of_its_own, plays, seconds},
     upgrades::geo::{self, NEW_COPY, OLD_COPY},
 };
-use quorate_released::Release;
 use serde_json::{Value, json};
 
 /// The recording is the example of that release, which waits for the approval `Switch`.

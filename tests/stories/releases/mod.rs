@@ -5,28 +5,22 @@
 //! | [`recorded`] | what a release has stored, from `recordings/` |
 //! | [`newer`] | what a later version may store |
 //! | [`version`] | what this tree stores, as an [`inventory`] |
-//! | [`groups`], [`work`], [`observations`] | the operator of the last release, which runs |
 //! | [`geo`] | a recording of an upgrade with `spec.geo` |
-//! | [`scenes`] | the last release, to write a [`recording`] |
-//!
-//! Stories in which that operator runs are ignored unless they are asked for:
-//! `cargo lab test --only operators`. With `QUORATE_ON_LAST_RELEASE=1` and the feature
-//! `quorate-released/history`, any story runs on it, to see it fail there.
+//! | [`scenes`], [`observations`] | this tree when it is released, to write a [`recording`] |
 
 mod geo;
-mod groups;
 mod inventory;
 mod newer;
 mod observations;
 mod recorded;
 pub mod recording;
+mod release;
 mod scenes;
 mod version;
-mod work;
 
 use crate::stage::{Stage, clients::direct, seconds};
 use quorate::model::format::Format;
-use quorate_released::Release;
+pub use release::Release;
 use serde_json::Value;
 use std::time::Duration;
 

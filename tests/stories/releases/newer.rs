@@ -91,7 +91,7 @@ async fn an_instance_that_is_too_new_and_has_other_logins_refuses_to_be_set_up()
     let stage = Stage::ready(Setup::new(2_052)).await;
     mark(&stage, "orders-2", TOO_NEW).await;
     run_on(&stage, "orders-2", "ALTER LOGIN quorate_look DISABLE;").await;
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     let says = |stage: &Stage| stage.events("StepFails").concat().contains(REMEDY);
     stage.until("an event names the version", seconds(90), says).await;
     let disabled =

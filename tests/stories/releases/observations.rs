@@ -1,12 +1,9 @@
-//! Everything that the last release saves during failovers and upgrades is explained with the
-//! reason that it gave.
-//!
-//! With `QUORATE_RECORD=1`, some of it is written to `crds/released/`, for tests that run no
-//! release.
+//! Everything that a release saves during failovers and upgrades is explained with the reason that
+//! it gave. Some of it is written to `crds/released/`, where later versions read it.
 
 use super::LAST;
 use crate::stage::{Setup, Stage, condition_of, in_a_world_of_its_own, seconds};
-use quorate::{cli::explain::explain, decide::deprecated};
+use quorate::cli::explain::explain;
 use serde_json::{Value, json};
 use std::{fs, path::Path};
 use tempfile::NamedTempFile;
@@ -37,7 +34,7 @@ struct DebugLog {
 impl DebugLog {
     fn start() -> Self {
         let file = NamedTempFile::new().unwrap();
-        let log = tracing_subscriber::fmt().json().with_env_filter("quorate_released=debug");
+        let log = tracing_subscriber::fmt().json().with_env_filter("quorate=debug");
         let guard =
             tracing::subscriber::set_default(log.with_writer(file.reopen().unwrap()).finish());
         Self { file, _guard: guard }
@@ -61,12 +58,12 @@ async fn blocked(stage: &Stage, reason: &str) -> Saved {
     let is_blocked =
         |stage: &Stage| stage.condition("FailoverBlocked") == Some(("True".into(), reason.into()));
     stage.until(reason, seconds(60), is_blocked).await;
-    let json = stage.released_answer("operator", "/debug/observations/shop/orders").await;
+    let json = stage.health_port("operator").kept("shop", "orders").unwrap();
     Saved { reason: reason.into(), json }
 }
 
 async fn of_failovers() -> Vec<Saved> {
-    let stage = Stage::new(Setup::new(1).release(LAST));
+    let stage = Stage::new(LAST.recorded_with(Setup::new(1)));
     let log = DebugLog::start();
     stage.becomes_ready().await;
     stage.ask("move", "orders-1");
@@ -80,15 +77,16 @@ async fn of_failovers() -> Vec<Saved> {
 }
 
 async fn of_a_manual_group() -> Saved {
-    let setup =
-        Setup::new(2).release(LAST).spec(|spec| spec["failover"] = json!({ "mode": "Manual" }));
+    let setup = LAST
+        .recorded_with(Setup::new(2))
+        .spec(|spec| spec["failover"] = json!({ "mode": "Manual" }));
     let stage = Stage::ready(setup).await;
     assert!(stage.kill("orders-0"));
     blocked(&stage, "ManualFailoverOnly").await
 }
 
 async fn of_an_upgrade(script: &str, reason: &str) -> Saved {
-    let (stage, _user) = Stage::staged(Setup::new(4).release(LAST), script).await;
+    let (stage, _user) = Stage::staged(LAST.recorded_with(Setup::new(4)), script).await;
     stage.upgrade(|spec| spec["script"]["onFailure"] = "Pause".into());
     let stalled = Some(("True".into(), reason.into()));
     stage
@@ -96,21 +94,18 @@ async fn of_an_upgrade(script: &str, reason: &str) -> Saved {
             condition_of(&stage.rolling_upgrade(), "Stalled") == stalled
         })
         .await;
-    let json =
-        stage.released_answer("operator", "/debug/observations/shop/rollingupgrade/shop-v2").await;
+    let json = stage.health_port("operator").kept("shop", "rollingupgrade/shop-v2").unwrap();
     Saved { reason: reason.into(), json }
 }
 
 #[test]
-#[ignore = "runs released versions"]
+#[ignore = "is a step of a release"]
 fn what_a_release_saves_is_explained() {
     let mut saved = in_a_world_of_its_own(of_failovers());
     saved.push(in_a_world_of_its_own(of_an_upgrade("SELECT '", "PreflightFailed")));
     saved.push(in_a_world_of_its_own(of_an_upgrade("SELECT 1 / 0", "ScriptFailed")));
     saved.push(in_a_world_of_its_own(of_a_manual_group()));
-    if std::env::var_os("QUORATE_RECORD").is_some() {
-        record(&saved);
-    }
+    record(&saved);
     assert!(
         saved.iter().any(|saved| saved.reason == "Promoting"),
         "the release has logged no election"
@@ -118,11 +113,7 @@ fn what_a_release_saves_is_explained() {
     for Saved { reason, json } in saved {
         let plan = explain(&json, true).unwrap_or_else(|error| panic!("{reason} {error}\n{json}"));
         let plan: Value = serde_json::from_str(&plan).unwrap();
-        let now = plan["reason"].as_str().unwrap();
-        assert!(
-            now == reason || deprecated::REASONS.of(now) == Some(reason.as_str()),
-            "{reason}: {plan}"
-        );
+        assert_eq!(plan["reason"], reason, "{plan}");
     }
 }
 

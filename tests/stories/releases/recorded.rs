@@ -1,8 +1,9 @@
 //! Today's operator takes over what a release has stored.
 
+use super::Release;
 use super::{
-    LAST, OFTEN, fails_over, formats, inventory, is_migrated, processes, recording::Recording,
-    run_on, scenes, takes_writes,
+    OFTEN, fails_over, formats, inventory, is_migrated, processes, recording::Recording, run_on,
+    scenes, takes_writes,
 };
 use crate::{
     recovery,
@@ -12,8 +13,6 @@ use crate::{
     },
     world::effects::{EDGES, at_effects},
 };
-use quorate::model::format::Format;
-use quorate_released::Release;
 use serde_json::json;
 use std::time::Duration;
 
@@ -274,13 +273,13 @@ fn a_group_that_a_release_has_retired_admits_no_reader_without_a_primary() {
     }
 }
 
-/// Going back to the last release leaves the current number on the instances.
+/// Going back from 0.0.5 to 0.0.4 has left the number 5 on the instances.
 #[tokio::test(start_paused = true)]
 async fn a_group_that_was_retired_after_going_back_admits_no_reader_without_a_primary() {
-    let stage = started(LAST, "upgrade-Soaking", Setup::new(2_022)).await;
-    let store = format!("UPDATE dbo.quorate_format SET number = {};", Format::CURRENT.number);
+    let stage = started(Release::Format4, "upgrade-Soaking", Setup::new(2_022)).await;
+    let store = "UPDATE dbo.quorate_format SET number = 5;";
     for pod in stage.pods() {
-        stage.as_administrator(&pod, &store).await.unwrap();
+        stage.as_administrator(&pod, store).await.unwrap();
     }
     admits_no_reader_without_a_primary(stage, "after going back").await;
 }

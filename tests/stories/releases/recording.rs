@@ -3,12 +3,12 @@
 //! Processes are not in it. A story that begins with a recording begins as after a power cut: every
 //! instance starts, and none is primary.
 
+use super::Release;
 use crate::{
     stage::{Setup, Stage, ledger::Told},
     world::{apiserver::store::Saved, bucket::Bucket},
 };
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
-use quorate_released::Release;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},

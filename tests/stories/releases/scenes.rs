@@ -1,4 +1,4 @@
-//! What the last release does for its recordings. No operator or backup pod of this tree runs here.
+//! What a release does for its recordings. The tree of that release plays these scenes, once.
 
 use super::{LAST, OFTEN, recording::Recording, takes_writes};
 use crate::{
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// Three replicas, and some rows.
 async fn group() -> Recording {
-    let stage = Stage::ready(Setup::new(2_001).release(LAST)).await;
+    let stage = Stage::ready(LAST.recorded_with(Setup::new(2_001))).await;
     let writer = stage.client(9, OFTEN);
     takes_writes(&stage).await;
     writer.stop().await;
@@ -20,7 +20,7 @@ async fn group() -> Recording {
 
 /// An upgrade whose script has run, and that waits for the approval `Switch` behind a closed fence.
 async fn upgrade() -> Recording {
-    let (stage, user) = Stage::staged(Setup::new(2_002).release(LAST), SCRIPT).await;
+    let (stage, user) = Stage::staged(LAST.recorded_with(Setup::new(2_002)), SCRIPT).await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "switch": "Manual" }));
     assert!(stage.comes_to("Verifying").await);
     stage.pass(seconds(10)).await;
@@ -34,7 +34,7 @@ pub const STEPS: [&str; 6] =
 
 async fn upgrade_in(step: &str) -> Recording {
     let script = if step == "RollingBack" { "SELECT 1/0;" } else { SCRIPT };
-    let (stage, _user) = Stage::staged(Setup::new(2_004).release(LAST), script).await;
+    let (stage, _user) = Stage::staged(LAST.recorded_with(Setup::new(2_004)), script).await;
     stage.upgrade(|_| ());
     assert!(stage.comes_to(step).await);
     Recording::of_cluster(&stage)
@@ -45,7 +45,7 @@ pub const ELECTIONS: [(&str, &str); 4] =
     [("planned", "Open"), ("planned", "Elected"), ("unplanned", "Open"), ("unplanned", "Elected")];
 
 async fn election_in(kind: &str, state: &str) -> Recording {
-    let stage = Stage::ready(Setup::new(2_005).release(LAST)).await;
+    let stage = Stage::ready(LAST.recorded_with(Setup::new(2_005))).await;
     let _writer = stage.client(9, OFTEN);
     takes_writes(&stage).await;
     if kind == "planned" {
@@ -70,7 +70,7 @@ async fn election_in(kind: &str, state: &str) -> Recording {
 /// A full backup, a differential one, and log backups of two primaries.
 async fn bucket() -> Recording {
     let setup = recovery::setup(2_003).spec(|spec| spec["backup"]["schedule"] = "3 8 * * *".into());
-    let (stage, bucket) = recovery::protected(setup.release(LAST)).await;
+    let (stage, bucket) = recovery::protected(LAST.recorded_with(setup)).await;
     let writer = stage.client(9, seconds(5));
     stage
         .until("a differential backup", seconds(400), |_| {
@@ -87,7 +87,7 @@ async fn bucket() -> Recording {
 
 /// A recording is never made again: it stands for what users have.
 #[test]
-#[ignore = "runs released versions"]
+#[ignore = "is a step of a release"]
 fn a_release_writes_the_recordings_that_it_lacks() {
     fn record(name: &str, scene: impl Future<Output = Recording>) {
         if !Recording::exists(LAST, name) {

@@ -92,10 +92,7 @@ fn what_is_stored_changes_only_with_a_new_format() {
 #[test]
 fn formats_only_grow_and_each_is_documented() {
     let Format { number, needs } = Format::CURRENT;
-    assert!(
-        needs <= super::LAST as i32 + 1,
-        "the last release could not work with format {number}"
-    );
+    assert!(needs <= super::LAST as i32, "the last release could not work with format {number}");
     let formats = include_str!("../../../docs/design/formats.md");
     let releases = include_str!("../../../docs/reference/compatibility.md");
     for format in 1..=number {

@@ -61,7 +61,7 @@ impl Regions {
             desired["spec"]["twin"] = json!({
                 "card": format!("{twin}-card"), "firstLeader": EAST, "commit": commit, "address": format!("{name}.example"),
             });
-            Setup { seed, switches: setup.switches.clone(), desired, release: setup.release }
+            Setup { seed, switches: setup.switches.clone(), desired, image: setup.image.clone() }
         };
         let east = Stage::empty(of(EAST, WEST, setup.seed));
         let west = east.beside(of(WEST, EAST, setup.seed + 500));

@@ -22,7 +22,7 @@ async fn rollout_restart_restarts_each_pod_once_and_loses_nothing() {
     let before = uids(&stage);
     rollout_restart(&stage);
     assert!(says(&stage, "Updated", "Updating", 5).await.contains("0/3"));
-    stage.update_to(None).await;
+    stage.replace_operator().await;
     says(&stage, "Updated", "Healthy", 600).await;
     let after = uids(&stage);
     assert!(after.iter().all(|uid| !before.contains(uid)));

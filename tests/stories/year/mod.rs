@@ -13,6 +13,7 @@ pub mod people;
 mod restores;
 mod twins;
 
+use crate::releases::Release;
 use crate::{
     histories, imports, recovery,
     releases::recording::Recording,
@@ -23,7 +24,6 @@ use crate::{
     twins::regions::{self, Regions},
     world::{bucket::Bucket, random::Random},
 };
-use quorate_released::Release;
 use serde_json::{Value, json};
 use standin::faults::Switches;
 use std::{

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::{Tier, in_real_time, in_simulated_time, mutants, prepare, run::Run};
 use crate::cargo::{Build, Profile};
@@ -12,8 +11,7 @@ use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Region};
 use crate::release::{self, Release};
 use crate::{
-    binaries, cluster, demo_import, history, images, lint, parallel, platforms, product, shell,
-    store,
+    binaries, cluster, demo_import, history, images, lint, parallel, platforms, product, store,
 };
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
@@ -24,7 +22,7 @@ pub(super) enum Part {
     Release,
     /// Install the last commit with `cargo install --git`
     CargoInstall,
-    /// Update from each release to this version, and roll back to the latest; needs the Git history
+    /// Update from each release to this version; needs the Git history
     Versions,
     /// Try IPv6, dual stack, network and admission policies, and the engines of Flux and Argo CD
     Platforms,
@@ -38,8 +36,6 @@ pub(super) enum Part {
     Stories,
     /// Search deeply for sequences of events that lose a commit
     Search,
-    /// Play the stories in which the last release takes part; needs the Git history
-    Operators,
     /// Check the format, and lint what needs nothing compiled
     Lint,
 }
@@ -49,7 +45,6 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
         Part::Lint => run.step("linters", || lint::run(run.progress)),
         Part::Stories => long_stories(run),
         Part::Search => deep_search(run),
-        Part::Operators => with_the_last_release(run),
         Part::Faults => faults(run, &prepare(run)?),
         Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
         Part::CargoInstall => try_installed(run, cargo_install(run)?, &prepare(run)?),
@@ -88,7 +83,6 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
         in_simulated_time(run, Tier::All)?;
         long_stories(run)?;
         deep_search(run)?;
-        with_the_last_release(run)?;
         // Last, because it changes the source in the copy of the tree.
         mutants::kill(run, "")
     };
@@ -214,22 +208,18 @@ fn released(run: &Run<'_>, commit: &str) -> Result<PathBuf> {
     run.step(&format!("release {commit}"), || history::build(commit, run.progress))
 }
 
-/// Updates each release. The last one then gets its group back, and also one that this version has
-/// made.
+/// Updates each release.
 fn versions(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
-    let [earlier @ .., last] = history::RELEASES;
-    let updates = earlier.map(|commit| (commit, "versions::an_update"));
-    let with_the_last = [(last, "versions::"), (last, "versions::the_way_back")];
     // Each needs a new cluster, and a lab has two.
-    for pair in [updates.as_slice(), &with_the_last].concat().chunks(2) {
+    for pair in history::RELEASES.chunks(2) {
         let mut images = images.to_vec();
-        for (commit, _) in pair {
+        for commit in pair {
             images.push(images::other_operator(commit, &released(run, commit)?.join("quorate"))?);
         }
-        let play = |region: Region, chosen: Option<&(&str, &str)>| {
-            let Some((commit, tests)) = chosen else { return Ok(()) };
+        let play = |region: Region, chosen: Option<&&str>| {
+            let Some(commit) = chosen else { return Ok(()) };
             let folder = history::build(commit, run.progress)?;
-            modules_in(run, region, &[tests], &[("QUORATE_RELEASED", &folder)])
+            modules_in(run, region, &["versions::"], &[("QUORATE_RELEASED", &folder)])
         };
         run.on_a_new_lab(cluster::up_with_twin, &images, || {
             parallel::both(|| play(Region::East, pair.first()), || play(Region::West, pair.get(1)))
@@ -248,14 +238,4 @@ fn long_stories(run: &Run<'_>) -> Result<()> {
 
 fn deep_search(run: &Run<'_>) -> Result<()> {
     run.tests("search", &["--test=decide", "--run-ignored=only"])
-}
-
-fn with_the_last_release(run: &Run<'_>) -> Result<()> {
-    // The release is read from the history, which the copy of the tree does not have.
-    let mut git = Command::new("git");
-    git.args(["rev-parse", "--absolute-git-dir"]).current_dir(binaries::workspace()?);
-    let mut stories = run.nextest("run")?;
-    stories.env("GIT_DIR", shell::output(&mut git)?.trim());
-    stories.args(["--test=stories", "--features=quorate-released/history", "--run-ignored=only"]);
-    run.step("stories with the last release", || run.count(&mut stories, "released"))
 }

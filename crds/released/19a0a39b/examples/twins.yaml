@@ -1,0 +1,32 @@
+# Two groups for two clusters: apply one in each, and then exchange their cards (docs/guides/regions.md). The east leads at first.
+apiVersion: quorate.dev/v1alpha1
+kind: AvailabilityGroup
+metadata: {name: orders-east, namespace: shop}
+spec:
+  acceptEula: true
+  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+  edition: Developer
+  synchronous: {replicas: 3}
+  pod: {requireSpread: true}
+  databases: [{name: orders}]
+  storage: {size: 20Gi}
+  resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
+  twin: {card: orders-west-card, firstLeader: orders-east}
+  # Add the annotation by which your cloud keeps this address private.
+  services: {twin: {type: LoadBalancer}}
+---
+apiVersion: quorate.dev/v1alpha1
+kind: AvailabilityGroup
+metadata: {name: orders-west, namespace: shop}
+spec:
+  acceptEula: true
+  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+  edition: Developer
+  synchronous: {replicas: 3}
+  pod: {requireSpread: true}
+  databases: [{name: orders}]
+  storage: {size: 20Gi}
+  resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
+  twin: {card: orders-east-card, firstLeader: orders-east}
+  # Add the annotation by which your cloud keeps this address private.
+  services: {twin: {type: LoadBalancer}}
