@@ -18,7 +18,7 @@ jobs:
       IMAGE: mcr.microsoft.com/mssql/server:${{ matrix.version }}-latest
       QUORATE_ENGINE_PASSWORD: Secret-1-word
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - run: rustup toolchain install --no-self-update
       - run: cargo test --locked --test engine --no-run
       - name: ask
@@ -49,7 +49,7 @@ jobs:
           set -o pipefail
           tests/engine/update.sh mcr.microsoft.com/mssql/server:2022-CU20-ubuntu-22.04 "$IMAGE" | tee --append engine-2022.md
       - if: always()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: engine-${{ matrix.version }}
           path: |
@@ -67,7 +67,7 @@ jobs:
           - {version: "2022", older: 2022-CU22-ubuntu-22.04}
           - {version: "2025", older: 2025-CU3-ubuntu-24.04}
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - name: room for the images of SQL Server on three nodes
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: rustup toolchain install --no-self-update
@@ -102,7 +102,7 @@ jobs:
             --store s3://s3.shop.svc:9000/backups --store-secret store \
             --file selftest.json --junit selftest.xml
       - if: always()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: selftest-${{ matrix.version }}
           path: |

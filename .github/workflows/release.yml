@@ -17,12 +17,12 @@ jobs:
     container: ${{ matrix.container }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - run: rustup toolchain install --no-self-update
       - shell: bash
         env: {QUORATE_ISSUES: "${{ github.server_url }}/${{ github.repository }}/issues"}
         run: AWS_LC_SYS_PREBUILT_NASM=1 cargo build --release --locked --bin quorate
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ${{ matrix.platform }}
           path: |
@@ -41,7 +41,7 @@ jobs:
       TAG: ${{ github.ref_name }}
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/lab
       # Fails if they were not kept: CONTRIBUTING.md, "Publish a release".
       - run: diff deploy/examples "crds/released/${TAG#v}/examples"

@@ -8,7 +8,7 @@ jobs:
     # For two cores, without a cache.
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/lab
       # The cluster needs network namespaces of its own, which root may make.
       - run: sudo env "HOME=$HOME" "PATH=$PATH" .ci/run

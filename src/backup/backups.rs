@@ -1,7 +1,11 @@
 //! Lists a group's backups one database at a time, because the backups of all databases together
 //! may be a million objects.
 
-use super::{error::BackupError, line::read_records, pod::BackupPod};
+use super::{
+    error::BackupError,
+    line::{Withheld, read_records},
+    pod::BackupPod,
+};
 use crate::{
     decide::backup::{
         archive::Archive,
@@ -11,6 +15,7 @@ use crate::{
     model::{
         GroupName,
         backup::{BackupFault, Source},
+        line::Line,
     },
     sql::backup::url::url,
 };
@@ -30,6 +35,7 @@ pub(super) struct Backups<'a> {
     /// each folder's files up to the first backup manifest.
     outline: Vec<StoredObject>,
     pub lines: Lines,
+    withheld: Withheld,
 }
 
 fn folder(name: &str) -> &str {
@@ -54,8 +60,8 @@ impl<'a> Backups<'a> {
             is_first || name.contains("Z-full-")
         };
         let outline = pod.map_store_error(pod.bucket()?.list(group.as_str(), wanted).await)?;
-        read_records(pod, group, &mut lines).await?;
-        Ok(Self { pod, group: group.clone(), outline, lines })
+        let withheld = read_records(pod, group, &mut lines).await?;
+        Ok(Self { pod, group: group.clone(), outline, lines, withheld })
     }
 
     /// The backup lines that a restore reads. See [`Lines::history`].
@@ -65,9 +71,21 @@ impl<'a> Backups<'a> {
         let cause = if is_unknown { BackupFault::BackupMissing } else { BackupFault::SeveralLines };
         let history =
             self.lines.history(&order.owner.clone().unwrap_or_default(), named, is_standing);
+        if named.is_none() {
+            let chosen = history.iter().flatten().next().and_then(|(name, _)| self.lines.get(name));
+            self.rule_out_withheld(chosen)?;
+        }
         history.map_err(|why| {
             BackupError::new(cause, format!("in {}, {why}", url(&order.store, self.group.as_str())))
         })
+    }
+
+    /// Fails if a line whose record the store refuses may be meant in place of the `chosen` one.
+    pub fn rule_out_withheld(&self, chosen: Option<&Line>) -> Result<(), BackupError> {
+        let namespace = self.pod.order.owner.as_ref().map_or("", |owner| owner.namespace.as_str());
+        let doubted = self.lines.in_doubt(chosen, namespace);
+        let error = doubted.and_then(|line| self.withheld.get(&line.name));
+        self.pod.map_store_error(error.cloned().map_or(Ok(()), Err))
     }
 
     /// Maps the point in time of each `Backup` object, in Unix seconds, to the number of databases

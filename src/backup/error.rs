@@ -93,7 +93,15 @@ impl BackupError {
     pub fn of_store(error: &store::Error, store: &Store) -> Self {
         let cause = error.cause();
         let message = format!("bucket {} at {} {error}", store.bucket, store.endpoint);
-        Self { remedy: remedy(cause, store), ..Self::new(cause, message) }
+        let remedy = match error {
+            store::Error::Archived(_) => Some(
+                "bring the object back from that tier, and exclude the backups from the lifecycle \
+                 rule"
+                    .into(),
+            ),
+            _ => remedy(cause, store),
+        };
+        Self { remedy, ..Self::new(cause, message) }
     }
 
     pub fn of_sql(error: &sql::Error, store: &Store) -> Self {
@@ -197,7 +205,8 @@ fn remedy(cause: BackupFault, Store { provider, secret, endpoint, .. }: &Store) 
     let remedy = match cause {
         BackupFault::StoreRefused if *provider == Provider::AzureBlob => format!(
             "check that the container exists, that the sasToken in Secret {secret} is valid for it \
-             and may read, write, delete and list, and that the account's firewall admits the pods"
+             and may read, write, delete and list, and that the account allows Shared Key and its \
+             firewall admits the pods"
         ),
         BackupFault::StoreRefused => format!(
             "check that the bucket exists in this region, that the key in Secret {secret} may \

@@ -107,6 +107,7 @@ impl<'a> Folder<'a> {
     ) -> Result<(Receipt, Header), BackupError> {
         supported(&self.pod.order.store, primary.major)?;
         let pod = self.pod;
+        pod.check_key_length(primary.major)?;
         let what = format!("{kind} backup of {}", self.name);
         pod.set_credential(at, &self.credential).await?;
         let bytes =

@@ -21,6 +21,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const INVENTORY_INTERVAL: Duration = Duration::from_hours(1);
+/// The record of the group's own line is written again this often, so that it stays younger than a
+/// lifecycle rule that spares the backups.
+const RECORD_RENEWAL_INTERVAL: jiff::SignedDuration = jiff::SignedDuration::from_hours(7 * 24);
 /// The inventory omits the points in time of `Backup` objects if there are more than this many,
 /// because they would not fit into the report for the operator.
 const MAX_REPORTED_BACKUPS: usize = 2_000;
@@ -75,7 +78,12 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
             // and the store names the other group as its owner. Clearing the cached line makes this
             // group choose a line again.
             Some(stored) if stored.owner != record.owner => *shared.checked.lock().await = None,
-            Some(_) => {}
+            Some(stored) => {
+                let recorded = backups.lines.get(&name).and_then(|line| line.recorded);
+                if recorded.is_some_and(|it| at.duration_since(it) >= RECORD_RENEWAL_INTERVAL) {
+                    write_record(pod, &name, stored).await?;
+                }
+            }
         }
     }
     let lines = backups.lines.newest().into_iter().take(MAX_LINES).cloned().collect();

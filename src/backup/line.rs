@@ -22,6 +22,7 @@ use crate::{
         line::{LineNote, LineRecord, Parent},
     },
     sql::backup::{reports, url},
+    store,
 };
 use futures::future::join_all;
 use std::{collections::BTreeMap, time::Duration};
@@ -51,26 +52,41 @@ pub(super) struct OwnLine {
     pub lines: Lines,
 }
 
+/// Why the store refuses the record of a line, by the name of the line.
+pub(super) type Withheld = BTreeMap<String, store::Error>;
+
 /// Reads the metadata file and the notes of each of a group's backup lines into `lines`. A line
-/// whose file is unreadable is still added, so that its name is not reused.
+/// whose file is unreadable is still added, so that its name is not reused. A file that the store
+/// refuses stops only what needs it.
 pub(super) async fn read_records(
     pod: &BackupPod,
     group: &GroupName,
     lines: &mut Lines,
-) -> Result<(), BackupError> {
+) -> Result<Withheld, BackupError> {
     let bucket = pod.bucket()?;
     let folder = format!("{group}/{RECORDS}");
+    let mut withheld = Withheld::new();
     for object in pod.map_store_error(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
         if let Some((line, note)) = LineNote::parse(&object.name) {
             lines.add_note(line, note);
         }
         let Some(name) = object.name.strip_suffix(".json") else { continue };
+        lines.entry(name).recorded = Some(object.stored);
         let is_small = object.bytes <= MAX_RECORD_BYTES;
-        let content = if is_small {
-            pod.map_store_error(bucket.get(&folder, &object.name).await)?
-        } else {
-            Default::default()
-        };
+        let answer = if is_small { bucket.get(&folder, &object.name).await } else { Ok(vec![]) };
+        let content = pod.map_store_error(match answer {
+            Err(error @ (store::Error::Refused(_) | store::Error::Archived(_))) => {
+                pod.log(format!("the store {error}"));
+                lines.entry(name).is_withheld = true;
+                withheld.insert(name.into(), error);
+                continue;
+            }
+            Ok(content) if is_small && content.len() as u64 != object.bytes => {
+                let why = format!("it answers with something else than {folder}/{}", object.name);
+                Err(store::Error::Unreachable(why))
+            }
+            answer => answer,
+        })?;
         lines.entry(name).record = match serde_json::from_slice::<LineRecord>(&content) {
             Ok(record) => Some(LineRecord { began: record.began.min(object.stored), ..record }),
             Err(error) => {
@@ -79,7 +95,7 @@ pub(super) async fn read_records(
             }
         };
     }
-    Ok(())
+    Ok(withheld)
 }
 
 pub(super) async fn write_record(
@@ -126,7 +142,7 @@ pub(super) async fn find(
             lines,
         });
     };
-    read_records(pod, &pod.order.group, &mut lines).await?;
+    let withheld = read_records(pod, &pod.order.group, &mut lines).await?;
     if let Some(own) = lines
         .own(owner)
         .filter(|own| own.record.as_ref().is_some_and(|record| record.life == *life))
@@ -134,6 +150,11 @@ pub(super) async fn find(
     {
         let name = own.name.clone();
         return Ok(OwnLine { name, record: own.record.clone(), unchecked, lines });
+    }
+    // A key that may not read would begin another line with every attempt.
+    let newest = lines.newest().into_iter().max_by_key(|line| line.recorded);
+    if let Some(error @ store::Error::Refused(_)) = newest.and_then(|it| withheld.get(&it.name)) {
+        return pod.map_store_error(Err(error.clone()));
     }
     let (written, restored) = parent_lines(pod, life).await?;
     let began = (pod.world.now)();

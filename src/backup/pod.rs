@@ -221,6 +221,21 @@ impl BackupPod {
         Ok(databases)
     }
 
+    /// SQL Server 2019 takes a SAS of at most 256 characters (SQL Server docs, "SQL Server backup to
+    /// URL for Azure Blob Storage").
+    pub fn check_key_length(&self, major: u32) -> Result<(), BackupError> {
+        let length = self.credentials()?.for_sql_server().reveal().len();
+        let Store { provider, secret, .. } = &self.order.store;
+        if provider.is_s3() || major > 15 || length <= 256 {
+            return Ok(());
+        }
+        let message = format!(
+            "the {SAS_TOKEN} in Secret {secret} has {length} characters, and SQL Server 2019 takes \
+             256. To fix: sign it with the account key, not with a user delegation key"
+        );
+        Err(BackupError::new(BackupFault::StoreRefused, message))
+    }
+
     /// Creates or updates the SQL Server credential with the store's key on an instance.
     pub async fn set_credential(&self, at: &SqlAddress, name: &str) -> Result<(), BackupError> {
         let batch = url::set_credential(

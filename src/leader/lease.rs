@@ -17,9 +17,13 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-/// Time limit for each call to the API server. Some API servers answer only after two seconds, and
+/// Time limit for each write to the API server. Some API servers answer only after two seconds, and
 /// a leader needs time for three calls before its last renewal expires.
-const LEASE_CALL_TIMEOUT: Duration = Duration::from_secs(3);
+const LEASE_WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time limit for a read. From Kubernetes 1.38 on, the API server waits three seconds for a watch
+/// cache that lags, and only then asks etcd ("Kubernetes API Concepts").
+const LEASE_READ_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 /// Time limit for releasing the Lease, so that a process that is stopped hands over within two
 /// seconds.
@@ -153,7 +157,7 @@ impl Candidate {
     /// Reads the Lease. A leader does so only after a conflict or a lost answer.
     async fn read(&mut self) -> bool {
         let asked = Instant::now();
-        let answer = timeout(LEASE_CALL_TIMEOUT, self.api.get_opt(&self.name)).await;
+        let answer = timeout(LEASE_READ_TIMEOUT, self.api.get_opt(&self.name)).await;
         self.note_speed(asked, matches!(answer, Ok(Ok(_))));
         match answer {
             Ok(Ok(lease)) => {
@@ -241,7 +245,7 @@ impl Candidate {
         let limit = if self.leading.is_some() && self.was_fast_for(LONG_LEASE_PERIOD) {
             RETRY_PERIOD
         } else {
-            LEASE_CALL_TIMEOUT
+            LEASE_WRITE_TIMEOUT
         };
         match timeout(limit, call).await.ok()? {
             Ok(lease) => {

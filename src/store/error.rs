@@ -3,6 +3,9 @@
 use super::sas::without_signatures;
 use crate::model::{backup::BackupFault, format::TooNew};
 
+/// S3 API reference, GetObject; Azure Storage REST API, "Blob Storage error codes".
+const ARCHIVED: [&str; 3] = ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("cannot be reached ({0})")]
@@ -11,6 +14,8 @@ pub enum Error {
     NotTrusted(String),
     #[error("refused the request ({0})")]
     Refused(String),
+    #[error("has moved an object to an archive tier ({0})")]
+    Archived(String),
     #[error("is full ({0})")]
     Full(String),
     #[error("lacks an object that it had listed")]
@@ -26,10 +31,19 @@ impl Error {
         match self {
             Self::Unreachable(_) => BackupFault::StoreUnreachable,
             Self::NotTrusted(_) => BackupFault::StoreNotTrusted,
-            Self::Refused(_) | Self::Leased => BackupFault::StoreRefused,
+            Self::Refused(_) | Self::Archived(_) | Self::Leased => BackupFault::StoreRefused,
             Self::Full(_) => BackupFault::StoreFull,
             Self::TooNew(_) => BackupFault::Unsupported,
             Self::Gone => BackupFault::BackupMissing,
+        }
+    }
+
+    /// Names the object, if the error is about that one alone.
+    pub(super) fn about(self, key: &str) -> Self {
+        match self {
+            Self::Refused(words) => Self::Refused(format!("{words} for {key}")),
+            Self::Archived(words) => Self::Archived(format!("{words} for {key}")),
+            other => other,
         }
     }
 
@@ -45,6 +59,7 @@ impl Error {
             }
             404 if code == "NoSuchKey" || code == "BlobNotFound" => Self::Gone,
             409 | 412 if code == "LeaseIdMissing" => Self::Leased,
+            _ if ARCHIVED.contains(&code.as_str()) => Self::Archived(words),
             408 | 429 | 500.. => Self::Unreachable(words),
             _ => Self::Refused(words),
         }

@@ -2,7 +2,7 @@
 //! with the request's future. There are a few requests a minute: the backups themselves go from SQL
 //! Server to the store.
 
-use super::{Error, names::NameElement, trust::StoreVerifier};
+use super::{Error, listing::Listing, trust::StoreVerifier};
 use crate::sql::Dial;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{HeaderValue, Method, header};
@@ -58,7 +58,7 @@ impl Https {
 
     async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, Error> {
         let uri = request.uri().clone();
-        let names = request.extensions().get::<NameElement>().copied();
+        let listing = request.extensions().get::<Listing>().copied();
         let (authority, path) =
             uri.authority().zip(uri.path_and_query()).ok_or_else(|| away("invalid address"))?;
         let host = authority.host().trim_matches(['[', ']']);
@@ -102,8 +102,8 @@ impl Https {
                     &String::from_utf8_lossy(&body),
                 ));
             }
-            let body = match names {
-                Some(names) => names.wrap_all(&String::from_utf8_lossy(&body)).into(),
+            let body = match listing {
+                Some(listing) => listing.prepare(&String::from_utf8_lossy(&body))?.into(),
                 None => body,
             };
             Ok(HttpResponse::from_parts(head, body.into()))

@@ -5,7 +5,7 @@ mod azure;
 mod credentials;
 mod error;
 mod http;
-mod names;
+mod listing;
 mod sas;
 mod trust;
 
@@ -21,7 +21,7 @@ use crate::{
 use azure::BlobContainer;
 use credentials::StoreKey;
 use jiff::Timestamp;
-use names::NameElement;
+use listing::Listing;
 use object_store::{
     ObjectStore, ObjectStoreExt, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder},
@@ -123,9 +123,9 @@ impl Bucket {
         most: usize,
         wanted: &mut (dyn FnMut(&StoredObject) -> Result<bool, Error> + Send),
     ) -> Result<Vec<StoredObject>, Error> {
-        let (client, element): (&dyn PaginatedListStore, _) = match &self.client {
-            StoreClient::S3(client) => (client, "<Key>"),
-            StoreClient::Azure(container) => (&container.client, "<Name>"),
+        let (client, listing): (&dyn PaginatedListStore, _) = match &self.client {
+            StoreClient::S3(client) => (client, Listing::S3),
+            StoreClient::Azure(container) => (&container.client, Listing::AZURE),
         };
         let prefix = self.prefix(folder);
         let mut options = PaginatedListOptions {
@@ -134,13 +134,13 @@ impl Bucket {
             max_keys: Some(most.min(1_000)),
             ..PaginatedListOptions::default()
         };
-        options.extensions.insert(NameElement(element));
+        options.extensions.insert(listing);
         let mut found = Vec::new();
         loop {
             let within = Some(prefix.as_str()).filter(|prefix| !prefix.is_empty());
             let page = client.list_paginated(within, options.clone()).await?;
             for listed in page.result.objects {
-                let key = names::unwrapped(listed.location.as_ref());
+                let key = listing::unwrapped(listed.location.as_ref());
                 // Consoles make an empty object for each folder.
                 let Some(name) = key.strip_prefix(&prefix).filter(|_| !key.ends_with('/')) else {
                     continue;
@@ -156,7 +156,11 @@ impl Bucket {
                 }
             }
             options.offset = None;
-            options.page_token = page.page_token.filter(|token| !token.is_empty());
+            let token = page.page_token.filter(|token| !token.is_empty());
+            if token.is_some() && token == options.page_token {
+                return Err(Error::Refused("it sends the same page of a listing again".into()));
+            }
+            options.page_token = token;
             if options.page_token.is_none() || found.len() == most {
                 return Ok(found);
             }
@@ -164,7 +168,9 @@ impl Bucket {
     }
 
     pub async fn get(&self, folder: &str, name: &str) -> Result<Vec<u8>, Error> {
-        Ok(self.objects().get(&self.key(folder, name)?).await?.bytes().await?.into())
+        let key = self.key(folder, name)?;
+        let read = async { self.objects().get(&key).await?.bytes().await };
+        Ok(read.await.map_err(|error| Error::from(error).about(key.as_ref()))?.into())
     }
 
     pub async fn put(&self, folder: &str, name: &str, content: Vec<u8>) -> Result<(), Error> {

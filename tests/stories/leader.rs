@@ -235,3 +235,17 @@ async fn an_api_server_that_is_away_or_slow_for_both_changes_no_leader() {
         assert!(a.leads() && !b.leads());
     }
 }
+
+/// From Kubernetes 1.38 on, a read waits three seconds for a watch cache that lags.
+#[tokio::test(start_paused = true)]
+async fn a_standby_takes_over_while_reads_are_slow_and_writes_are_fast() {
+    let plane = ControlPlane::start(12);
+    let mut a = process(&plane, "a");
+    a.leading().await;
+    let slow = Act::Delay(Duration::from_millis(3_200));
+    plane.api.link("b").expect(u32::MAX, slow, |request| !request.verb.writes());
+    let mut b = process(&plane, "b");
+    watch(&a, &b, Duration::from_secs(20)).await;
+    plane.api.link("a").set_reach(Reach::Hanging);
+    b.leading().await;
+}

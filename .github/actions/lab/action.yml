@@ -14,7 +14,7 @@ runs:
     # A runner is only promised 14 GB.
     - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       shell: bash
-    - uses: actions/cache@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
+    - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         # Images and logs are made again by each run.
         path: |

@@ -394,9 +394,7 @@ fn pods(
         read_only: services::service(validator, "readOnly", services.read_only),
         full_host_names: services.full_host_names.unwrap_or_default(),
         upgrades_from: spec.upgrades_from.clone(),
-        allow_from: services
-            .allow_from
-            .map(|peers| peers.iter().filter_map(|peer| serde_json::to_value(peer).ok()).collect()),
+        allow_from: services.allow_from.map(|peers| services::allow_from(validator, peers)),
     }
 }
 

@@ -9,7 +9,9 @@ use crate::{
         twin::{Twin, is_address},
     },
 };
-use serde_json::json;
+use ipnet::IpNet;
+use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+use serde_json::{Value, json};
 
 /// The fields that go into the spec of a Service as they are.
 const PASSED_ON: [&str; 3] =
@@ -20,7 +22,10 @@ pub(super) fn service(
     name: &str,
     settings: Option<pods::ServiceSettings>,
 ) -> ServiceSettings {
-    let settings = settings.unwrap_or_default();
+    let mut settings = settings.unwrap_or_default();
+    for range in &mut settings.load_balancer_source_ranges {
+        address_range(validator, &format!("spec.services.{name}.loadBalancerSourceRanges"), range);
+    }
     validator.require(
         settings.node_port.is_none()
             || settings.type_.unwrap_or_default() != pods::ServiceType::ClusterIP,
@@ -42,6 +47,32 @@ pub(super) fn service(
         port: settings.port.and_then(|port| u16::try_from(port).ok()),
         node_port: settings.node_port,
         more,
+    }
+}
+
+pub(super) fn allow_from(
+    validator: &mut Validator,
+    mut peers: Vec<NetworkPolicyPeer>,
+) -> Vec<Value> {
+    for block in peers.iter_mut().flat_map(|peer| &mut peer.ip_block) {
+        for range in [&mut block.cidr].into_iter().chain(block.except.iter_mut().flatten()) {
+            address_range(validator, "spec.services.allowFrom", range);
+        }
+    }
+    peers.iter().map(|peer| json!(peer)).collect()
+}
+
+/// Kubernetes has always read `10.1.2.3/16` as `10.1.0.0/16`, and from 1.36 on takes only the latter
+/// (feature gate `StrictIPCIDRValidation`).
+fn address_range(validator: &mut Validator, field: &str, range: &mut String) {
+    match range.trim().parse::<IpNet>() {
+        Ok(parsed) => *range = parsed.trunc().to_string(),
+        Err(_) => validator.require(
+            false,
+            field,
+            &format!("has {range:?}, which is no address range"),
+            "write it as in 10.0.0.0/8",
+        ),
     }
 }
 

@@ -76,11 +76,12 @@ pub async fn apply(
         })?;
     }
     go_on(kube.apply_over_edits(&resources::disruption_budget(group), undone).await)?;
-    go_on(pods(kube, observation, random, keys, undone).await)?;
+    // No pod of a new group runs without its policy.
     go_on(match resources::network_policy(group, operator) {
         Some(policy) => kube.apply_over_edits(&policy, undone).await,
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
+    go_on(pods(kube, observation, random, keys, undone).await)?;
     let mut volumes = Volumes::default();
     let mut refused = Vec::new();
     for claim in claim::all(group) {

@@ -51,6 +51,12 @@ pub struct Line {
     pub retirement: Option<Retirement>,
     #[serde(skip)]
     pub predecessor: Option<Predecessor>,
+    /// When its record was stored last.
+    #[serde(skip)]
+    pub recorded: Option<Timestamp>,
+    /// The store lists its record, and refuses to send it. Nobody knows whose line it is.
+    #[serde(skip)]
+    pub is_withheld: bool,
 }
 
 /// When users left a group, or came back to it.

@@ -3,7 +3,7 @@
 use super::{shop::*, site::*};
 use crate::world::bucket::{Bucket, Fault};
 use jiff::SignedDuration;
-use quorate::model::backup::{BackupFault, BackupKind};
+use quorate::model::backup::{BackupFault, BackupKind, PodTask, Restore};
 use std::time::Duration;
 
 async fn is_named_and_heals(shop: &Shop, cause: BackupFault, heal: impl FnOnce()) {
@@ -207,4 +207,56 @@ async fn a_restore_outlasts_a_store_that_throttles_its_first_listing() {
     let (outcome, ()) =
         tokio::join!(shop.job(super::shop::restore(&[("copy", "shop")], None)), throttle);
     super::shop::done(outcome);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_that_is_no_whole_listing_restores_nothing_and_is_no_empty_bucket() {
+    let (shop, _pod) = Shop::protected().await;
+    shop.write().await;
+    shop.saved().await;
+    shop.bucket.set_page(2);
+    for (fault, cause, words) in [
+        (
+            Fault::Page("<html><body>Down for maintenance</body></html>"),
+            BackupFault::StoreUnreachable,
+            "no listing",
+        ),
+        (
+            Fault::Page("<Error><Code>InternalError</Code></Error>"),
+            BackupFault::StoreUnreachable,
+            "no listing",
+        ),
+        (Fault::Page(""), BackupFault::StoreUnreachable, "no listing"),
+        (Fault::NoToken, BackupFault::StoreRefused, "ends a listing early"),
+    ] {
+        shop.bucket.fail(fault);
+        let PodTask::Restore(order) = restore(&[("copy", "shop")], None) else { panic!() };
+        failed(
+            shop.job(PodTask::Restore(Restore { or_create: true, ..order })).await,
+            cause,
+            words,
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_archived_record_stops_only_what_needs_it() {
+    let (shop, pod) = Shop::protected().await;
+    let own = shop.bucket.keys().into_iter().find(|key| key.contains("/lines/")).unwrap();
+    let (folder, _) = own.rsplit_once('/').unwrap();
+    shop.bucket.put(&format!("{folder}/0a0a0a0a.json"), "{}");
+    shop.bucket.fail(Fault::Archived("lines/0a0a0a0a"));
+    drop(pod);
+    let pod = shop.pod();
+    let moment = shop.write().await;
+    shop.is_whole(&[moment]).await;
+
+    drop(pod);
+    shop.bucket.fail(Fault::Archived("/lines/"));
+    let outcome = shop.job(restore(&[("other", "shop")], None)).await;
+    failed(
+        outcome,
+        BackupFault::StoreRefused,
+        &format!("archive tier (403 InvalidObjectState for {own})"),
+    );
 }

@@ -37,7 +37,9 @@ impl Lines {
     }
 
     pub fn add_record(&mut self, name: &str, record: LineRecord) {
-        self.entry(name).record = Some(record);
+        let line = self.entry(name);
+        line.record = Some(record);
+        line.is_withheld = false;
     }
 
     pub fn add_note(&mut self, name: &str, note: LineNote) {
@@ -83,8 +85,13 @@ impl Lines {
 
     /// When users left the newest line of a namespace. `None`: they did not, or it has none.
     pub fn left(&self, namespace: &str) -> Option<Timestamp> {
+        self.last_in(namespace)?.retired()
+    }
+
+    /// The line that a namespace began last.
+    pub fn last_in(&self, namespace: &str) -> Option<&Line> {
         let own = self.0.values().filter(|line| line.namespace() == Some(namespace));
-        own.max_by_key(|line| number(line))?.retired()
+        own.max_by_key(|line| number(line))
     }
 
     /// The group that had the users before a history began, and the namespace of both.
@@ -98,7 +105,7 @@ impl Lines {
         let mut all = self.newest();
         all.retain(|line| line.namespace().is_none_or(|its| its == namespace));
         all.retain(|line| line.began().is_some_and(|began| began <= until));
-        let last = last_of(&all, follows).first().copied();
+        let last = last_of(&all, follows).first().copied().filter(|line| !line.is_withheld);
         let until = last.and_then(Line::retired).map_or(until, |retired| retired.min(until));
         let limited = |(name, its): (String, Option<Timestamp>)| {
             (name, Some(its.map_or(until, |its| its.min(until))))
@@ -148,7 +155,19 @@ impl Lines {
     }
 
     pub fn next_number(&self) -> u32 {
-        self.0.values().map(number).max().unwrap_or_default().saturating_add(1)
+        // The numbers of withheld records are not known.
+        let withheld = self.0.values().filter(|line| line.is_withheld).count() as u32;
+        let highest = self.0.values().map(number).max().unwrap_or_default();
+        highest.saturating_add(withheld).saturating_add(1)
+    }
+
+    /// A line with a withheld record that may be meant in place of the `chosen` one. One that ended
+    /// before this namespace began the chosen one is not.
+    pub fn in_doubt(&self, chosen: Option<&Line>, namespace: &str) -> Option<&Line> {
+        let is_foreign = chosen.and_then(Line::namespace).is_some_and(|its| its != namespace);
+        let began = chosen.and_then(Line::began);
+        let mut withheld = self.0.values().filter(|line| line.is_withheld);
+        withheld.find(|line| is_foreign || line.written.is_some() && line.last_written() >= began)
     }
 
     /// What a restore for this object reads. `is_standing`: its manifest is meant for every later
@@ -253,6 +272,8 @@ impl Lines {
                 }
                 _ => None,
             };
+            // It may be another group's.
+            next = next.filter(|(line, _)| !line.is_withheld);
         }
         history
     }

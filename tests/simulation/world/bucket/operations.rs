@@ -33,6 +33,10 @@ impl S3 for Shared {
         request: S3Request<dto::GetObjectInput>,
     ) -> Answer<dto::GetObjectOutput> {
         let object = self.object(&request.input.key)?;
+        if matches!(self.lock().fault, Some(Fault::Archived(part)) if request.input.key.contains(part))
+        {
+            return Err(s3_error!(InvalidObjectState));
+        }
         let size = object.bytes.len() as u64;
         let asked = request.input.range.map(|range| range.check(size)).transpose()?;
         let range = asked.clone().unwrap_or(0..size);
@@ -116,7 +120,7 @@ impl S3 for Shared {
         Ok(S3Response::new(dto::ListObjectsV2Output {
             key_count: Some(page.len() as i32),
             is_truncated: Some(next.is_some()),
-            next_continuation_token: next,
+            next_continuation_token: next.filter(|_| state.fault != Some(Fault::NoToken)),
             contents: Some(
                 page.iter().filter_map(|(key, object)| Some(listed(key, (*object)?))).collect(),
             ),

@@ -74,6 +74,9 @@ async fn answer(
     if let Some(Fault::Slow(delay)) = fault {
         tokio::time::sleep(delay).await;
     }
+    if let Some(Fault::Page(page)) = fault.filter(|_| head.method == Method::GET) {
+        return Ok(HttpResponse::new(page.to_owned().into()));
+    }
     // `s3s` logs each refusal as an error, and a story's log is that of Quorate.
     let response = service
         .call(Request::from_parts(head, body.into()))

@@ -36,6 +36,13 @@ pub enum Fault {
     Locked,
     /// The next upload in parts is completed, but not answered. That ends this fault.
     LastAnswerLost,
+    /// Each GET is answered with status 200 and this body, as by a gateway before the store (S3 API
+    /// reference, ListObjectsV2).
+    Page(&'static str),
+    /// A listing that goes on says so, and has no continuation token, as in ListObjects.
+    NoToken,
+    /// 403 InvalidObjectState for objects with this in their key (S3 API reference, GetObject).
+    Archived(&'static str),
 }
 
 /// A change of one object.
