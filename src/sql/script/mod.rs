@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `split.rs`, `directive.rs`, `tools.rs`, `variables.rs` | cuts a file into batches, as sqlcmd does; pure |
 //! | `files.rs`, `names.rs` | which files belong to the script, their order and their hash; pure |
+//! | `outside_group.rs` | the statements that an availability group refuses; pure |
 //! | `statements.rs` | guard, lock and journal as T-SQL |
 //! | `client.rs` | the single session, which ends at its deadline and at SIGTERM |
 //! | `wait.rs` | the session in which a pod waits for the promotion |
@@ -33,6 +34,7 @@ mod failed;
 mod files;
 mod names;
 mod order;
+mod outside_group;
 mod run;
 mod split;
 mod statements;
@@ -41,6 +43,7 @@ mod variables;
 mod wait;
 
 pub use files::{File, ParsedScript, counts, sha256};
+pub use names::{folders, other_file};
 pub use order::{Order, target};
 pub use run::run;
 pub use split::{ScriptBatch, batches};

@@ -2,6 +2,7 @@
 //! (docs/guides/scripts.md). Names are read as their tool reads them, or refused.
 
 mod flyway;
+pub mod folders;
 mod numbered;
 mod version;
 
@@ -90,6 +91,7 @@ mod tests {
             ("9_a 10_b 011_c 99999999999999999999999_d", ""),
             ("1_a 2_scale_down 3_revert_prices", ""),
             ("Script01 Script2 Script10", ""),
+            ("Script0001_AddChoice Script0002_AddDropDownValues Script0003_RevertPrices", ""),
             ("1.1_a 1.9_a 1.10_a 02", ""),
             ("01_a 01_b", ""),
             ("202401011200_a 20240102_b 20240102000001_c", ""),
@@ -119,7 +121,7 @@ mod tests {
                 "may undo",
                 "1_a_up 1_a_down, 002_AddEmail 002_AddEmailRollback, 002_add_email \
                  002_rollback_email, 2_a 2_b_downgrade, 2_a 2_RollBack, 2_a 2_backout, 001.do.a \
-                 001.undo.a, deploy rollback, rollback_003, 2_email 2_email_zurueck",
+                 001.undo.a, deploy rollback, rollback_003, 2_email 2_email_zurueck, Script2_a Script2_a_down, add_email_v2 email_v3_rollback",
             ),
             (
                 "differ about their order",

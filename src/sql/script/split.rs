@@ -5,6 +5,7 @@
 
 use super::{
     directive::{self, Directive},
+    outside_group,
     tools::{self, Annotation},
     variables::Variables,
 };
@@ -47,7 +48,12 @@ pub fn batches(
 ) -> Result<Vec<ScriptBatch>, Vec<ScriptFault>> {
     // It is a single byte, also behind UTF-16.
     let decoded = unicode(bytes).or_else(|| unicode(bytes.strip_suffix(&[END_OF_FILE as u8])?));
-    let mut cut = Cut { number: 1, has_code_page: decoded.is_none(), ..Cut::default() };
+    let mut cut = Cut {
+        number: 1,
+        has_code_page: decoded.is_none(),
+        is_migration: variables.is_for_migration,
+        ..Cut::default()
+    };
     let text =
         decoded.unwrap_or_else(|| encoding_rs::WINDOWS_1252.decode_without_bom_handling(bytes).0);
     if text.contains('\0') {
@@ -102,6 +108,10 @@ struct Cut {
     text: String,
     /// The same in capitals, without blanks, comments and what stands in quotes.
     code: String,
+    /// The same with blanks between its words.
+    words: String,
+    /// The file is a migration, and so runs in a database of a group.
+    is_migration: bool,
     /// First line of the batch.
     first: u32,
     /// Its last line that is not blank.
@@ -191,6 +201,7 @@ impl Cut {
             self.last = self.number;
         }
         let code_before = self.code.len();
+        self.words.push(' ');
         let mut rest = line;
         while !rest.is_empty() && !self.gives_up(variables) {
             if let Some(length) = self.variable(rest, variables) {
@@ -226,6 +237,7 @@ impl Cut {
             Err(what) => self.fault(self.number, what),
         }
         self.code.push('$');
+        self.words.extend(quote.is_none().then_some('$'));
         Some(length)
     }
 
@@ -249,6 +261,7 @@ impl Cut {
         self.check_code_page(is_comment || first.is_ascii());
         if self.within == Within::Code {
             self.opened = self.number;
+            self.words.push(if is_comment { ' ' } else { first.to_ascii_uppercase() });
             self.code.extend(
                 (!is_comment && !first.is_ascii_whitespace()).then(|| first.to_ascii_uppercase()),
             );
@@ -280,6 +293,16 @@ impl Cut {
             );
             self.fault(self.first, what);
         }
+        let words = std::mem::take(&mut self.words);
+        // The body of a procedure does not run now.
+        let is_checked = self.is_migration && definition(code.trim_start_matches(';')).is_none();
+        if let Some(statement) = is_checked.then(|| outside_group::statement(&words)).flatten() {
+            let what = format!(
+                "this batch has ALTER DATABASE .. {statement}, which SQL Server refuses in an \
+                 availability group (error 1468): remove that statement"
+            );
+            self.fault(self.first, what);
+        }
         // sqlpackage drops every property that its project lacks, each in a batch of its own. The
         // run needs Quorate's.
         let drops_mark =
@@ -307,18 +330,19 @@ impl Cut {
 /// A statement that has to be the first of its batch, and follows a semicolon (SQL Server docs,
 /// "Errors 0 to 999", error 111). Some tools send each statement alone, so their files have no GO.
 fn late_definition(code: &str) -> Option<String> {
-    let definition = |statement: &str| {
-        let verbs = ["CREATE OR ALTER", "CREATE", "ALTER"].into_iter();
-        let kinds = ["VIEW", "PROCEDURE", "PROC", "FUNCTION", "TRIGGER"];
-        let all = verbs.flat_map(|verb| kinds.map(|kind| format!("{verb} {kind}")));
-        all.chain(["CREATE SCHEMA".into()]).find(|it| statement.starts_with(&it.replace(' ', "")))
-    };
     let mut statements = code.split(';').filter(|statement| !statement.is_empty());
     // What follows a definition is its body.
     if definition(statements.next()?).is_some() {
         return None;
     }
     statements.filter(|it| it.starts_with("CREATE") || it.starts_with("ALTER")).find_map(definition)
+}
+
+fn definition(statement: &str) -> Option<String> {
+    let verbs = ["CREATE OR ALTER", "CREATE", "ALTER"].into_iter();
+    let kinds = ["VIEW", "PROCEDURE", "PROC", "FUNCTION", "TRIGGER"];
+    let all = verbs.flat_map(|verb| kinds.map(|kind| format!("{verb} {kind}")));
+    all.chain(["CREATE SCHEMA".into()]).find(|it| statement.starts_with(&it.replace(' ', "")))
 }
 
 /// Whether these arguments of RAISERROR give state 127 to a mere message, which the driver does not

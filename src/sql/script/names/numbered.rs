@@ -61,12 +61,10 @@ fn doubt(name: &str, all: &[&str]) -> Option<String> {
     if is_deployment && phase(name) == DeploymentPhase::Main {
         return Some(format!("it may be meant to run before or after all others: {LIST}"));
     }
-    let own = leading_version(name);
+    let own = own_version(name, all);
     let same_version: Vec<_> =
-        all.iter().filter(|other| **other != name && leading_version(other) == own).collect();
-    // `RollBack` is two words.
-    let pairs = words.windows(2).map(<[String]>::concat);
-    let has_word = pairs.chain(words.iter().cloned()).any(|it| UNDO_WORDS.contains(&it.as_str()));
+        all.iter().filter(|other| **other != name && own_version(other, all) == own).collect();
+    let has_word = has_undo_word(stem(name));
     let extends = |other: &&&str| {
         let other = stem(other).to_ascii_lowercase();
         lower.len() > other.len() && lower.starts_with(&other)
@@ -77,6 +75,30 @@ fn doubt(name: &str, all: &[&str]) -> Option<String> {
         None => has_word,
     };
     may_undo.then(|| format!("its name says that it may undo another file: remove it, or {LIST}"))
+}
+
+pub fn has_undo_word(name: &str) -> bool {
+    let words = words(name);
+    // `RollBack` is two words.
+    let pairs = words.windows(2).map(<[String]>::concat);
+    pairs.chain(words.iter().cloned()).any(|it| UNDO_WORDS.contains(&it.as_str()))
+}
+
+/// The version with which a name begins. Text that all names have before it does not count, as in
+/// DbUp's `Script0002`.
+fn own_version(name: &str, all: &[&str]) -> Option<Vec<Number>> {
+    let (prefix, rest) = name.split_at(name.find(|c: char| c.is_ascii_digit())?);
+    let is_common =
+        prefix.is_empty() || !has_undo_word(prefix) && all.iter().all(|it| it.starts_with(prefix));
+    leading_version(rest).filter(|_| is_common)
+}
+
+/// Whether the first of two folders has the lower version. `None`: they do not first differ in a
+/// version.
+pub fn is_earlier_version(one: &str, other: &str) -> Option<bool> {
+    let mut pairs = pieces(one).into_iter().zip(pieces(other));
+    let ((_, one), (_, other)) = pairs.find(|(one, other)| one != other)?;
+    (!one.is_empty() && !other.is_empty()).then(|| one < other)
 }
 
 /// The words of a name in lower case. Punctuation and capitals separate them.
