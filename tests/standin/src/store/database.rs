@@ -397,11 +397,13 @@ impl Database {
         let large = self.is_large();
         let mut files = lock(&self.files);
         files.log.reusable = files.log.reusable.max(not_needed.min(files.applied));
+        // Partners get nothing that a log backup has freed, even if the stand-in keeps it for its
+        // own backups (SQL Server docs, "The transaction log", "Transaction log truncation").
+        files.log.truncated = files.log.truncated.max(not_needed.min(files.applied));
         let upto = not_needed.min(files.applied).min(self.kept.load(Ordering::SeqCst));
         if upto <= files.log.base {
             return Ok(());
         }
-        files.log.truncated = files.log.truncated.max(upto);
         // A large image is not written again for every log backup.
         if files.image.0 < upto && !large {
             self.write_image(&mut files)?;
