@@ -3490,8 +3490,8 @@ spec:
                   reinstate:
                     description: |-
                       Makes a group of role Retired or Clone production: its Agent jobs run, and the fence of an
-                      upgrade that no longer exists opens. Copy `status.election.role.since`; any other value has
-                      no effect.
+                      upgrade that no longer exists opens. Also starts a group with reason `LaterCommits` without
+                      those commits. Copy the number from the status; any other value has no effect.
                     format: int64
                     type: integer
                   scripts:
@@ -5521,6 +5521,13 @@ spec:
                   bootstrapping:
                     description: True until the first election settles.
                     type: boolean
+                  candidates:
+                    description: |-
+                      Set from the restore of a whole group until all voters have caught up: those that have, and
+                      those whose volumes were the newest. No other one may be elected.
+                    items:
+                      type: string
+                    type: array
                   changingVoters:
                     description: >-
                       Voters that are being added or removed. An election needs a majority with and
@@ -5790,9 +5797,59 @@ spec:
                       Candidates that SQL Server refused to promote, with the sequence number that
                       each had then.
                     type: object
+                  removed:
+                    additionalProperties:
+                      description: What a replica had when the operator removed it.
+                      properties:
+                        claim:
+                          description: UID of its data PVC.
+                          type: string
+                        databases:
+                          description: The ids that its databases had in the group.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - claim
+                      type: object
+                    description: >-
+                      Replicas that the operator has removed. The primary has every commit of their
+                      copies.
+                    type: object
                   request:
                     description: UID of the `Failover` that started the election.
                     type: string
+                  restarted:
+                    description: The last restart of a primary that hung while no secondary could take over.
+                    properties:
+                      at:
+                        description: The time, in Unix seconds.
+                        format: int64
+                        type: integer
+                      pod:
+                        description: UID of the pod that is deleted.
+                        type: string
+                    required:
+                    - at
+                    - pod
+                    type: object
+                  retirement:
+                    description: "Set while the group is retired: what is known of commits since the switch."
+                    properties:
+                      late:
+                        description: Whether reading began only later, because the upgrade was gone.
+                        type: boolean
+                      since:
+                        additionalProperties:
+                          type: string
+                        description: Where the log of each database ended then.
+                        type: object
+                      written:
+                        description: The databases to which a client has written since.
+                        items:
+                          type: string
+                        type: array
+                    type: object
                   role:
                     description: The role of the group as it was recorded last.
                     properties:
@@ -6147,6 +6204,22 @@ spec:
                   yet.
                 format: int64
                 type: integer
+              onlyCopies:
+                description: |-
+                  What would be lost with the volumes of a retired group. Absent: the group is not retired, or
+                  was not looked at yet.
+                properties:
+                  found:
+                    description: Data that only this group has, a sentence for each finding.
+                    items:
+                      type: string
+                    type: array
+                  unknown:
+                    description: What could not be looked at, a sentence for each cause.
+                    items:
+                      type: string
+                    type: array
+                type: object
               passwordVersions:
                 additionalProperties:
                   type: string
@@ -6206,6 +6279,11 @@ spec:
                 type: array
               quorum:
                 description: Current commit quorum, followed by `-> N` if a change is pending.
+                type: string
+              refreshed:
+                description: >-
+                  The last value of annotation `quorate.dev/refresh` after which every replica
+                  was looked at.
                 type: string
               replicas:
                 description: Replicas by name.

@@ -214,7 +214,7 @@ spec:
                   allowedLogins:
                     description: |-
                       Logins that may connect to the primary while production is read-only, such as for
-                      monitoring. They must not write. Default: none.
+                      monitoring. They must not write, and are refused after the switch. Default: none.
                     items:
                       maxLength: 128
                       minLength: 1

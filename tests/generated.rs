@@ -12,6 +12,8 @@ mod promise;
 #[path = "generated/deploy.rs"]
 mod deploy;
 
+#[path = "generated/documents.rs"]
+mod documents;
 #[path = "generated/fields.rs"]
 mod fields;
 #[path = "generated/forms.rs"]

@@ -11,6 +11,7 @@
 mod all_replicas;
 mod apply;
 mod backups;
+mod check;
 mod database;
 mod drill;
 mod error;
@@ -52,6 +53,9 @@ pub async fn run(order: PodOrder, world: World) -> JobOutcome {
         }
         PodTask::Import(order) => {
             (Box::pin(import::run(&pod, order)).await, BackupFault::RestoreFailed)
+        }
+        PodTask::Check(known) => {
+            (Box::pin(check::run(&pod, known)).await, BackupFault::RestoreFailed)
         }
         PodTask::Transfer(order) => return Box::pin(transfer::run(&pod, order)).await,
         PodTask::Drill { databases, verify } => {

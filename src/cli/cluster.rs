@@ -4,11 +4,9 @@ use super::{
     KubeSession,
     exit::print_progress,
     names::{self, CommandEffect, FoundGroup},
-    screen,
+    proxy, screen,
     session::in_words,
 };
-use hyper::Uri;
-use hyper_util::client::proxy::matcher::Matcher;
 use kube::{
     Client,
     config::{Config, KubeConfigOptions, Kubeconfig},
@@ -135,6 +133,7 @@ impl Cluster {
             cluster: self.cluster.clone(),
             user: self.user.clone(),
         };
+        let named_proxy = kubeconfig.as_ref().and_then(|file| proxy::named_in(file, &options));
         let mut config = match kubeconfig {
             Some(file) => Config::from_custom_kubeconfig(file, &options)
                 .await
@@ -145,7 +144,7 @@ impl Cluster {
             config.auth_info.impersonate = self.as_user.clone();
             config.auth_info.impersonate_groups = Some(self.as_group.clone());
         }
-        config.proxy_url.take_if(|proxy| is_exempt(&config.cluster_url, proxy));
+        config.proxy_url = proxy::choose(&config, named_proxy);
         // A repeated request could be carried out twice.
         config.default_retry = false;
         config.connect_timeout = Some(API_CONNECT_TIMEOUT);
@@ -178,14 +177,4 @@ impl Cluster {
         command.args(["--namespace", namespace]).args(self.options());
         command
     }
-}
-
-/// Whether kubectl would reach a cluster without the proxy of the environment: it is on this
-/// machine, or `NO_PROXY` names it. The client library uses that proxy for every cluster.
-fn is_exempt(cluster: &Uri, proxy: &Uri) -> bool {
-    let mut variables =
-        ["HTTPS_PROXY", "https_proxy"].into_iter().filter_map(|name| env::var(name).ok());
-    let is_local = matches!(cluster.host(), Some("localhost" | "127.0.0.1" | "[::1]"));
-    variables.any(|value| value.parse::<Uri>().is_ok_and(|value| value == *proxy))
-        && (is_local || Matcher::from_env().intercept(cluster).is_none())
 }

@@ -7,7 +7,10 @@ use super::{
 use crate::{
     api::{self, AvailabilityGroup},
     model::{GroupRole, group::ConnectionSecret},
-    resources::{self, connection::Address},
+    resources::{
+        self,
+        connection::{self, Address},
+    },
 };
 use k8s_openapi::api::core::v1::Service;
 
@@ -42,7 +45,9 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     let read_only = group.for_clients(&format!("{read_only}.{namespace}.svc"));
     let readers = format!("{read_only}, port {}", group.pods.read_only.port());
     text += &match api::effective(&group).secondary_connections.as_str() {
-        "No" => String::new(),
+        _ if !connection::has_readable_secondary(&group) => {
+            "\nThe group has no readable secondary, so readers use the same address.\n".into()
+        }
         "ReadIntentOnly" => {
             format!("\nFor read-only access, use {readers} with ApplicationIntent=ReadOnly.\n")
         }

@@ -1,7 +1,14 @@
 //! How a command ends: what it prints, and its exit code.
 
-use super::screen::{printable, wrapped};
-use std::{io::Write as _, process::ExitCode};
+use super::{
+    Output,
+    screen::{printable, wrapped},
+};
+use std::{
+    io::{self, Write as _},
+    process::{ExitCode, ExitStatus},
+};
+use strum::VariantArray as _;
 
 /// How the process ended. Scripts and Kubernetes read it as the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
@@ -17,6 +24,16 @@ pub enum Exit {
     InTheWay = 3,
 }
 
+impl Exit {
+    /// How another process of this program has ended.
+    pub(super) fn of_process(status: io::Result<ExitStatus>) -> Self {
+        let code =
+            status.inspect_err(|error| eprintln!("error: {error}")).ok().and_then(|it| it.code());
+        let known = Self::VARIANTS.iter().find(|exit| Some(**exit as i32) == code);
+        known.copied().unwrap_or(Self::Failed)
+    }
+}
+
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
         Self::from(exit as u8)
@@ -24,13 +41,16 @@ impl From<Exit> for ExitCode {
 }
 
 /// Prints the answer of a command to standard output, or its error to standard error.
-pub fn print_answer(answer: Result<String, String>) -> Exit {
+pub fn print_answer(answer: Result<Output, String>) -> Exit {
     match answer {
-        Ok(text) => {
+        Ok(output) => match write!(io::stdout(), "{output}") {
             // A reader that closes the pipe early (`| head`) is not an error.
-            let _ = writeln!(std::io::stdout(), "{}", printable(text.trim_end()));
-            Exit::Done
-        }
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                eprintln!("error: standard output is incomplete: {error}");
+                Exit::Failed
+            }
+            _ => Exit::Done,
+        },
         Err(error) => {
             eprintln!("error: {}", printable(&error));
             Exit::Usage
@@ -40,9 +60,9 @@ pub fn print_answer(answer: Result<String, String>) -> Exit {
 
 /// The same for an answer of a cluster, which may be another one later. The first paragraph of an
 /// error is wrapped.
-pub fn print_cluster_answer(answer: Result<String, String>) -> Exit {
+pub fn print_cluster_answer(answer: Result<Output, String>) -> Exit {
     match answer {
-        Ok(text) => print_answer(Ok(text)),
+        Ok(output) => print_answer(Ok(output)),
         Err(error) => {
             let (sentence, lines) = error.split_once("\n\n").unwrap_or((error.as_str(), ""));
             eprint!("{}", wrapped("error: ", sentence));

@@ -231,7 +231,7 @@ fn step_in_words(step: &Step) -> String {
             format!("{verb} on {replica} if epoch is {epoch} and number is {number}")
         }
         Step::MigratePod(replica) => format!("label pod {replica} with the hash of its settings"),
-        Step::SetOwners => step.title(),
+        Step::SetOwners | Step::NoteOnlyCopies { .. } => step.title(),
         Step::CheckPlacement(_) => "test the spec's pod placement".into(),
         Step::CheckImage(replica) => format!("test spec.image on the node of {replica}"),
         Step::DeletePod(replica) => format!("delete pod {replica} to restart it"),

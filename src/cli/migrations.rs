@@ -1,6 +1,10 @@
 //! Reads a folder of migrations into the keys of a ConfigMap, and checks them as Preflight will.
 
-use crate::sql::script::{ParsedScript, counts};
+use crate::sql::script::{
+    ParsedScript, counts,
+    folders::{self, Folder},
+    other_file,
+};
 use k8s_openapi::{ByteString, api::core::v1::ConfigMap};
 use std::{
     collections::BTreeMap,
@@ -13,27 +17,55 @@ const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 /// Prisma gives each migration a folder, and every file this name.
 const PRISMA_FILE: &str = "migration.sql";
 
-/// A ConfigMap without metadata, and its keys in the order in which they run. `listed` and
-/// `variables` are those of `spec.script.configMap`.
+pub struct Migrations {
+    /// It has no metadata.
+    pub config_map: ConfigMap,
+    /// Its keys, in the order in which they run.
+    pub order: Vec<String>,
+    /// `spec.script.configMap.files`. Empty: the keys say what runs, and when.
+    pub listed: Vec<String>,
+}
+
+/// A file of the folder.
+struct MigrationFile {
+    path: PathBuf,
+    /// The subfolders that it is in.
+    folder: Folder,
+    /// Its name, as a key can have it.
+    name: String,
+    /// Its key in the ConfigMap.
+    key: String,
+}
+
+/// `listed` and `variables` are those of `spec.script.configMap`. A file may be listed by its key,
+/// or by its path in the folder.
 pub fn read(
     folder: &Path,
     listed: &[String],
     variables: &BTreeMap<String, String>,
-) -> Result<(ConfigMap, Vec<String>), String> {
-    let mut paths = BTreeMap::<String, PathBuf>::new();
+) -> Result<Migrations, String> {
+    let sources = sources(folder)?;
+    let key = |name: &String| {
+        let source = sources.iter().find(|it| it.path == folder.join(name));
+        source.map_or(name, |it| &it.key).clone()
+    };
     let mut files = BTreeMap::new();
-    for path in files_in(folder)? {
-        let key = key_of(&path);
-        if let Some(other) = paths.insert(key.clone(), path.clone()).filter(|_| counts(&key)) {
-            return Err(format!(
-                "{} and {} would both be {key} in the ConfigMap; rename one",
-                other.display(),
-                path.display()
-            ));
-        }
-        files.insert(key, fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))?);
+    for MigrationFile { path, key, .. } in &sources {
+        let bytes = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        files.insert(key.clone(), bytes);
     }
-    let script = ParsedScript::read(&files, listed, variables).map_err(|faults| {
+    let listed = match listed {
+        [] => by_folders(&sources, &files).map_err(|faults| {
+            format!(
+                "the order of the files in {} is in doubt: {}. To fix: name only the folder that is \
+                 to run, or list the files in order, each with --file and its path",
+                folder.display(),
+                faults.join("; ")
+            )
+        })?,
+        _ => listed.iter().map(key).collect(),
+    };
+    let script = ParsedScript::read(&files, &listed, variables).map_err(|faults| {
         format!(
             "Preflight would refuse the files in {}: {}. This command sets \
              spec.script.configMap.files by --file, and its variables by --variable",
@@ -51,15 +83,88 @@ pub fn read(
     }
     let mut config_map = ConfigMap::default();
     for (key, bytes) in files {
-        // Not every YAML parser keeps carriage returns and other control characters in a text.
-        let is_plain = |text: &&str| text.chars().all(|c| !c.is_control() || "\n\t".contains(c));
-        if let Some(text) = str::from_utf8(&bytes).ok().filter(is_plain) {
+        if let Some(text) = str::from_utf8(&bytes).ok().filter(|text| is_plain(text)) {
             config_map.data.get_or_insert_default().insert(key, text.into());
         } else {
             config_map.binary_data.get_or_insert_default().insert(key, ByteString(bytes));
         }
     }
-    Ok((config_map, script.files.into_iter().map(|file| file.name).collect()))
+    let order = script.files.into_iter().map(|file| file.name).collect();
+    Ok(Migrations { config_map, order, listed })
+}
+
+/// Whether every YAML parser keeps a text as it is. Carriage returns, other control characters and
+/// Unicode's line separators would be changed or refused, and so would a first line that is indented.
+fn is_plain(text: &str) -> bool {
+    let is_odd = |c: char| c.is_control() || "\u{2028}\u{2029}\u{feff}\u{fffe}\u{ffff}".contains(c);
+    !text.starts_with(char::is_whitespace) && text.chars().all(|c| !is_odd(c) || "\n\t".contains(c))
+}
+
+/// The keys that run, if subfolders decide their order. A ConfigMap has no folders, so Preflight
+/// could not tell.
+fn by_folders(
+    sources: &[MigrationFile],
+    files: &BTreeMap<String, Vec<u8>>,
+) -> Result<Vec<String>, Vec<String>> {
+    let scripts = || sources.iter().filter(|it| counts(&it.name));
+    if folders::are_ignored(scripts().map(|it| it.name.as_str()))
+        || scripts().all(|it| it.folder.is_empty())
+    {
+        return Ok(vec![]);
+    }
+    let faults: Vec<_> = files.iter().filter_map(|(name, bytes)| other_file(name, bytes)).collect();
+    if !faults.is_empty() {
+        return Err(faults);
+    }
+    let mut names = BTreeMap::<Folder, Vec<&str>>::new();
+    for source in scripts() {
+        names.entry(source.folder.clone()).or_default().push(&source.name);
+    }
+    let key = |(folder, name): (&Folder, &str)| {
+        Some(scripts().find(|it| it.folder == *folder && it.name == name)?.key.clone())
+    };
+    let running = folders::sequence_in(&names)?.into_iter().filter_map(key);
+    Ok(if names.len() > 1 { running.collect() } else { vec![] })
+}
+
+/// The files with their keys. A name that several folders have gets its folders in front.
+fn sources(top: &Path) -> Result<Vec<MigrationFile>, String> {
+    let mut sources: Vec<_> = files_in(top)?.into_iter().map(|path| source(top, path)).collect();
+    let names: Vec<_> = sources.iter().map(|it| it.name.to_ascii_lowercase()).collect();
+    if !folders::are_ignored(sources.iter().map(|it| it.name.as_str())) {
+        for source in sources.iter_mut().filter(|it| counts(&it.name)) {
+            if names.iter().filter(|name| name.eq_ignore_ascii_case(&source.name)).count() > 1 {
+                source.key = as_key(
+                    &[&source.folder[..], std::slice::from_ref(&source.name)].concat().join("_"),
+                );
+            }
+        }
+    }
+    let mut paths = BTreeMap::new();
+    for MigrationFile { path, key, .. } in sources.iter().filter(|it| counts(&it.key)) {
+        if let Some(other) = paths.insert(key, path) {
+            return Err(format!(
+                "{} and {} would both be {key} in the ConfigMap; rename one",
+                other.display(),
+                path.display()
+            ));
+        }
+    }
+    Ok(sources)
+}
+
+fn source(top: &Path, path: PathBuf) -> MigrationFile {
+    let within = path.strip_prefix(top).ok().and_then(Path::parent);
+    let mut folder: Folder =
+        within.into_iter().flatten().map(|it| it.to_string_lossy().into()).collect();
+    let name = match (name_of(&path), path.parent()) {
+        (name, Some(parent)) if name == PRISMA_FILE && parent.file_name().is_some() => {
+            folder.pop();
+            format!("{}.sql", name_of(parent))
+        }
+        (name, _) => name,
+    };
+    MigrationFile { path, folder, name: as_key(&name), key: as_key(&name) }
 }
 
 /// The files of a folder and of its subfolders, without hidden ones.
@@ -86,13 +191,7 @@ fn name_of(path: &Path) -> String {
 }
 
 /// A key may have only letters, digits, `-`, `_` and `.`.
-fn key_of(path: &Path) -> String {
-    let name = match (name_of(path), path.parent()) {
-        (name, Some(folder)) if name == PRISMA_FILE && folder.file_name().is_some() => {
-            format!("{}.sql", name_of(folder))
-        }
-        (name, _) => name,
-    };
+fn as_key(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c), "_")
 }
 
@@ -107,7 +206,14 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, bytes).unwrap();
         }
-        read(folder.path(), &[], &BTreeMap::new())
+        let read = read(folder.path(), &[], &BTreeMap::new())?;
+        // Preflight sees only the keys and the list.
+        let keys = read.config_map.data.iter().flatten().map(|(key, text)| (key, text.as_bytes()));
+        let keys = keys
+            .chain(read.config_map.binary_data.iter().flatten().map(|(key, it)| (key, &it.0[..])));
+        let checked = ParsedScript::read(keys, &read.listed, &BTreeMap::new()).unwrap();
+        assert_eq!(Vec::from_iter(checked.files.into_iter().map(|it| it.name)), read.order);
+        Ok((read.config_map, read.order))
     }
 
     #[test]
@@ -125,6 +231,20 @@ mod tests {
                 &["V10__Add total.sql", "2027/V2__b.sql", ".git/x.sql", "README.md"],
                 &["V2__b.sql", "V10__Add_total.sql"],
             ),
+            (
+                &["1.2/01_raise.sql", "1.1/02_set.sql", "1.10/01_last.sql", "1.1/01_add.sql"],
+                &["01_add.sql", "02_set.sql", "01_raise.sql", "01_last.sql"],
+            ),
+            (
+                &[
+                    "2.0 Initial Scripts/a.sql",
+                    "1.0 Schema Changes/b.sql",
+                    "1.0 Schema Changes/a.sql",
+                ],
+                &["1.0_Schema_Changes_a.sql", "b.sql", "2.0_Initial_Scripts_a.sql"],
+            ),
+            (&["Sprint 10/1.sql", "Sprint 9/2.sql"], &["2.sql", "1.sql"]),
+            (&["up/0002_b.sql", "up/0001_a.sql"], &["0001_a.sql", "0002_b.sql"]),
         ] {
             let files: Vec<_> = names.iter().map(|name| (*name, &b"SELECT 1;"[..])).collect();
             let (config_map, order) = read_files(&files).unwrap();
@@ -149,7 +269,14 @@ mod tests {
     fn what_preflight_would_refuse_is_refused() {
         let one: &[u8] = b"SELECT 1;";
         for (files, why) in [
-            (&[("a/1.sql", one), ("b/1.sql", one)][..], "would both be 1.sql"),
+            (&[("a/V1__a.sql", one), ("b/V1__a.sql", one)][..], "would both be V1__a.sql"),
+            (&[("up/0002_b.sql", one), ("runFirstAfterUp/0001_a.sql", one)], "which runs first"),
+            (&[("1.sql", one), ("test/2.sql", one)], "folders ./ and test/"),
+            (&[("up/1_a.sql", one), ("rollback/1_b.sql", one)], "folder rollback/ says"),
+            (&[("up/1_a.sql", one), ("down/1_a.sql", one)], "folder down/ says"),
+            (&[("1.1/1.sql", one), ("1.1/Undo Scripts/2.sql", one)], "may undo"),
+            (&[("1_a/migration.sql", one), ("1_a/down.sql", one)], "may undo"),
+            (&[("1.1/1.sql", one), ("1.2/2.sql", one), ("1.2/3_fill.py", one)], "only SQL"),
             (&[("V1__a.sql", one), ("flyway.conf", one)], "decide what Flyway runs"),
             (&[("1.sql", b"SELECT $(missing);")], "missing"),
             (&[("1.sql", b"DROP VIEW v;\nCREATE VIEW v AS SELECT 1 AS n;")], "put GO on a line"),

@@ -13,6 +13,7 @@ mod exit;
 pub mod explain;
 pub mod failover;
 pub mod force;
+mod fresh;
 pub mod import;
 #[cfg(unix)]
 mod job;
@@ -21,6 +22,7 @@ mod listen;
 mod migrations;
 pub mod names;
 pub mod operator;
+mod output;
 pub mod plugin;
 #[cfg(unix)]
 mod pod;
@@ -28,10 +30,12 @@ mod pod;
 mod prepare;
 pub mod print_sql;
 pub mod print_upgrade;
+mod proxy;
 mod random;
 pub mod rebuild;
 pub mod recovery;
 pub mod report;
+mod restored_group;
 pub mod retire;
 #[cfg(unix)]
 mod run;
@@ -53,6 +57,7 @@ pub mod upgrade_screen;
 pub mod why;
 
 pub use exit::Exit;
+pub use output::Output;
 pub use session::KubeSession;
 
 use clap::{Args as _, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -140,10 +145,13 @@ impl Cli {
         // that it is installed already.
         let _ = crate::crypto::provider().install_default();
         match self.command {
-            Command::Plugin(command) => command.run(),
+            Command::Plugin(command) => match proxy::with_readable_exemptions() {
+                Some(mut again) => Exit::of_process(again.status()),
+                None => command.run(),
+            },
             #[cfg(unix)]
             Command::Run(arguments) => run::run(arguments),
-            Command::Crd => print_answer(crds()),
+            Command::Crd => print_answer(crds().map(Output::Document)),
             #[cfg(unix)]
             Command::Prepare { to, set, trust, certificate } => {
                 let settings = match certificate {
@@ -153,7 +161,7 @@ impl Cli {
                 print_answer(settings.and_then(|settings| {
                     prepare::remove_uploads(&to);
                     prepare::trust(&to, &trust)?;
-                    prepare::prepare(&to, &settings)
+                    prepare::prepare(&to, &settings).map(Output::Screen)
                 }))
             }
             #[cfg(unix)]

@@ -11,6 +11,7 @@ use crate::{
     api::{AvailabilityGroup, Kind, RollingUpgrade},
     decide::{diagnose::list, observation::upgrade::UpgradeStep},
     model::GroupRole,
+    model::Management,
 };
 use kube::{ResourceExt as _, api::ListParams};
 
@@ -146,4 +147,30 @@ pub(super) async fn upgrade(
             }
         }),
     }
+}
+
+/// `orders` and 2 for `orders-v2`. A name without a number is version 1.
+pub(super) fn versioned(name: &str) -> (&str, u32) {
+    let split =
+        name.rsplit_once("-v").and_then(|(base, number)| Some((base, number.parse().ok()?)));
+    split.unwrap_or((name, 1))
+}
+
+/// The database that people mean when they name only the group, and whether the group has others.
+/// It is the one with the group's name, or else the first in the spec that is not a restored copy.
+pub(super) fn main_database(group: &AvailabilityGroup) -> Option<(&String, bool)> {
+    let name = group.name_any();
+    let managed =
+        group.spec.databases.iter().filter(|it| it.management != Some(Management::Ignore));
+    let (originals, copies): (Vec<_>, Vec<_>) = managed.partition(|it| it.restore_from.is_none());
+    let known = group.status.iter().flat_map(|status| &status.databases);
+    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
+    let ignored =
+        group.spec.databases.iter().filter(|it| it.management == Some(Management::Ignore));
+    let originals = originals.into_iter().map(|it| &it.name);
+    let others = copies.into_iter().chain(ignored).map(|it| &it.name);
+    let all: Vec<_> = originals.chain(unlisted).chain(others).collect();
+    let chosen =
+        all.iter().find(|it| it.eq_ignore_ascii_case(versioned(&name).0)).or(all.first())?;
+    Some((chosen, all.len() > 1))
 }

@@ -1,14 +1,16 @@
 //! The commands of `kubectl quorate`, which people run on their own machine.
 
 use super::{
-    Exit, KubeSession, assess, change,
+    Exit, KubeSession,
+    Output::{self, Document, Screen},
+    assess, change,
     cluster::Cluster,
     connect, deprecated, drop_copy,
     exit::{print_answer, print_cluster_answer},
     explain, failover, force, import,
     names::CommandEffect::{self, Changes, Reads},
     print_sql, print_upgrade, rebuild, recovery, report, retire,
-    screen::wrapped,
+    screen::{printable, wrapped},
     selftest, sql, status, twin, upgrade, why,
 };
 use crate::model::upgrade::Approval;
@@ -215,6 +217,9 @@ pub enum PluginCommand {
         /// Delete it, with its volumes
         #[arg(long)]
         delete: bool,
+        /// The phrase that accepts the loss of data that only the old version has
+        #[arg(long, value_name = "SENTENCE", requires = "delete")]
+        accept: Option<String>,
         /// Have the backups of earlier versions deleted once they are older than the retention
         #[arg(long)]
         expire_backups: bool,
@@ -233,7 +238,7 @@ pub enum PluginCommand {
         /// Use this replica, for example to repair it
         #[arg(long, value_name = "POD", conflicts_with = "read")]
         on: Option<String>,
-        /// The database in which the session begins; defaults to master
+        /// The database in which the session begins; defaults to the group's database, and with --on to master
         #[arg(short, long, value_name = "NAME")]
         database: Option<String>,
         /// T-SQL to run; by default sqlcmd reads standard input. Pipe statements that contain a
@@ -278,26 +283,27 @@ impl PluginCommand {
         print_cluster_answer(match self {
             Self::Explain { group, file, json, cluster } => {
                 let group = group.unwrap_or_default();
+                let kind = if json { Document } else { Screen };
                 match file.or_else(|| deprecated::explained_file(&group, &cluster)) {
-                    Some(file) => return print_answer(explain::of_file(&file, json)),
-                    None => explain::of_group(&cluster, &group, json),
+                    Some(file) => return print_answer(explain::of_file(&file, json).map(kind)),
+                    None => explain::of_group(&cluster, &group, json).map(kind),
                 }
             }
-            Self::Status { group, all_namespaces, watch, cluster } => {
-                cluster.with(async |session| {
+            Self::Status { group, all_namespaces, watch, cluster } => cluster
+                .with(async |session| {
                     let once = async || match all_namespaces {
                         true => status::everywhere(session.clone()).await,
                         false => status::status(session.clone(), group.clone()).await,
                     };
                     if watch { status::watch(once).await } else { once().await }
                 })
-            }
+                .map(Screen),
             Self::Why(it) => match it.cluster.with(|session| why::why(session, &it.group)) {
                 Ok((text, is_well)) if !is_well => {
-                    print_answer(Ok(text));
+                    print_answer(Ok(Screen(text)));
                     return Exit::InTheWay;
                 }
-                answer => answer.map(|(text, _)| text),
+                answer => answer.map(|(text, _)| Screen(text)),
             },
             Self::Failover { group, to, to_twin, immediate, cluster } => paragraph(
                 cluster.with_group(&group, Changes, async |session, name| match to_twin {
@@ -313,7 +319,7 @@ impl PluginCommand {
                 }
             }
             Self::Assess(arguments) => return assess::run(&arguments),
-            Self::Card(it) => it.with(Reads, twin::card),
+            Self::Card(it) => it.with(Reads, twin::card).map(Document),
             Self::Pause(it) => paragraph(
                 it.with(Changes, async |session, name| change::pause(session, name, true).await),
             ),
@@ -353,7 +359,7 @@ impl PluginCommand {
                 }))
             }
             Self::Restore { wanted, print, cluster } if print.print_sql => {
-                print_sql::run(wanted, &print, &cluster)
+                print_sql::run(wanted, &print, &cluster).map(Document)
             }
             Self::Restore { wanted, cluster, .. } => {
                 let effect = if wanted.database.is_some() { Changes } else { Reads };
@@ -369,10 +375,12 @@ impl PluginCommand {
                     let pods = Arc::new(import::KubectlExec::new(&kubectl));
                     let answer = Box::pin(import::import(session, wanted, pods.clone())).await;
                     pods.close();
-                    answer
+                    answer.map(Screen)
                 })
             }
-            Self::Lines { group, cluster } => cluster.with_group(&group, Reads, recovery::lines),
+            Self::Lines { group, cluster } => {
+                cluster.with_group(&group, Reads, recovery::lines).map(Screen)
+            }
             Self::PrintUpgrade { mut wanted, cluster } => {
                 cluster.with_group(&wanted.group.clone(), Reads, async |session, name| {
                     wanted.group = name.into();
@@ -388,22 +396,22 @@ impl PluginCommand {
             Self::Retry { upgrade, cluster } => {
                 paragraph(cluster.with(|session| upgrade::retry(session, &upgrade)))
             }
-            Self::Retire { group, delete, expire_backups, cluster } => {
+            Self::Retire { group, delete, accept, expire_backups, cluster } => {
                 cluster.with_group(&group, Reads, async |session, name| {
                     if expire_backups {
                         retire::expire_backups(&session, name).await?;
                     }
-                    retire::retire(session, name, delete).await
+                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
+                    retire::retire(session, name, delete, accept).await.map(Screen)
                 })
             }
-            Self::Connect(it) => it.with(Reads, connect::connect),
+            Self::Connect(it) => it.with(Reads, connect::connect).map(Screen),
             Self::Sql { group, read, on, database, query, cluster } => {
                 let effect = if read { Reads } else { Changes };
                 let place = cluster.with_group(&group, effect, async |session, name| {
-                    sql::place(session, name, read, on).await
+                    sql::place(session, name, read, on, database).await
                 });
-                let run =
-                    |place| sql::run(&cluster, &place, read, database.as_deref(), query.as_deref());
+                let run = |place| sql::run(&cluster, &place, read, query.as_deref());
                 match place.and_then(run) {
                     Ok(true) => return Exit::Done,
                     Ok(false) => return Exit::Failed,
@@ -426,7 +434,7 @@ fn force(
     to: Option<String>,
     accept: Option<String>,
     cluster: &Cluster,
-) -> Result<String, String> {
+) -> Result<Output, String> {
     let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
     paragraph(cluster.with_group(group, Changes, async |session, name| match to {
         Some(to) => force::force(session, name, to, accept).await,
@@ -435,13 +443,13 @@ fn force(
 }
 
 /// Wraps an answer that is one paragraph.
-fn paragraph(answer: Result<String, String>) -> Result<String, String> {
-    answer.map(|text| wrapped("", &text))
+fn paragraph(answer: Result<String, String>) -> Result<Output, String> {
+    answer.map(|text| Screen(wrapped("", &text)))
 }
 
 /// Shows what is known and has a sentence typed on the terminal, unless the command line has it.
 fn typed(known: &str, sentence: &str, given: Option<String>) -> Result<String, String> {
-    eprintln!("{known}");
+    eprintln!("{}", printable(known));
     if let Some(given) = given {
         return Ok(given);
     }

@@ -1,6 +1,11 @@
 //! `kubectl quorate print-upgrade`: the manifests of a group's next version.
 
-use super::{KubeSession, migrations, screen::kubectl};
+use super::{
+    KubeSession, Output, migrations,
+    names::{main_database, versioned},
+    output::comments,
+    screen::kubectl,
+};
 use crate::{
     api::{
         self, AvailabilityGroup,
@@ -12,8 +17,9 @@ use crate::{
             pods::DeletionPolicy,
         },
     },
+    decide::diagnose::list,
     model::{Group, GroupName, claim, name::MAX_SERVER_NAME_LENGTH, quantity},
-    resources::{card_name, service_hosts},
+    resources::{PROTECTION, card_name, service_hosts},
 };
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
@@ -24,8 +30,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The only label of production that its stage gets. Others may say which tool owns the object.
-const PROTECTION: &str = "quorate.dev/deletion-protection";
 /// The annotations that keep Argo CD, Flux and Helm from deleting an object. The stage gets them.
 const AGAINST_PRUNING: [&str; 3] = [
     "argocd.argoproj.io/sync-options",
@@ -86,7 +90,7 @@ pub(super) fn assignment(text: &str) -> Result<(String, String), String> {
 pub async fn print_upgrade(
     session: KubeSession,
     wanted: UpgradeArguments,
-) -> Result<String, String> {
+) -> Result<Output, String> {
     let variables: BTreeMap<_, _> = wanted.variable.iter().cloned().collect();
     let read = |folder: &PathBuf| migrations::read(folder, &wanted.file, &variables);
     let files = wanted.migrations.as_ref().map(read).transpose()?;
@@ -131,7 +135,7 @@ pub async fn print_upgrade(
     let group =
         api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
     let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
-    let (first_database, remark) = script_database(&production, versioned(&wanted.group).0);
+    let (first_database, remark) = script_database(&production);
     let has_script = wanted.image.is_none()
         || wanted.script.is_some()
         || wanted.migrations.is_some()
@@ -139,7 +143,7 @@ pub async fn print_upgrade(
         || !wanted.variable.is_empty();
     let remark = remark.filter(|_| has_script);
     let files_to_run = json!({
-        "name": script, "database": first_database, "files": wanted.file, "variables": variables,
+        "name": script, "database": first_database, "files": files.as_ref().map_or(&wanted.file, |it| &it.listed), "variables": variables,
     });
     let spec = json!({
         "production": { "availabilityGroup": wanted.group, "endpoint": wanted.old_endpoint },
@@ -162,7 +166,7 @@ pub async fn print_upgrade(
         "SQL Server's licence may count those processors, too.".into(),
     ];
     notes.push(match &files {
-        Some((_, order)) => format!("The migrations run in this order: {}.", order.join(", ")),
+        Some(it) => format!("The migrations run in this order: {}.", it.order.join(", ")),
         None if has_script => format!("Put the migration files into ConfigMap {script}."),
         None => "There is no script. Compatibility levels stay as they are.".into(),
     });
@@ -182,7 +186,7 @@ pub async fn print_upgrade(
         ));
     }
     notes.extend(to_do(&production, &group));
-    let notes: String = notes.iter().map(|note| format!("# {note}\n")).collect();
+    let notes = comments(&notes);
     let yaml = |object: Value| {
         api::schema::check(&object)
             .map_err(|why| format!("the API server would refuse it: {why}"))?;
@@ -190,7 +194,7 @@ pub async fn print_upgrade(
     };
     let lasting = format!("{notes}{}", yaml(json!(stage))?);
     let mut passing = yaml(json!(upgrade))?;
-    if let Some((mut config_map, _)) = files {
+    if let Some(migrations::Migrations { mut config_map, .. }) = files {
         config_map.metadata.name = Some(script);
         config_map.metadata.namespace = production.namespace();
         let config_map = api::to_yaml(&json!(config_map)).map_err(|error| error.to_string())?;
@@ -199,30 +203,20 @@ pub async fn print_upgrade(
     match &wanted.output_dir {
         Some(folder) => {
             let written = write_files(folder, &group.name, &lasting, &passing)?;
-            Ok(written + &remark.map(|it| format!("{it}\n")).unwrap_or_default())
+            Ok(Output::Screen(written + &remark.unwrap_or_default()))
         }
-        None => Ok(format!("{lasting}---\n{passing}")),
+        None => Ok(Output::Document(format!("{lasting}---\n{passing}"))),
     }
 }
 
-/// The database in which the migrations start, and a remark if there was a choice. It is the one
-/// with the group's name, or else the first in the spec that is not a restored copy.
-fn script_database(production: &AvailabilityGroup, name: &str) -> (Option<String>, Option<String>) {
-    let (originals, copies): (Vec<_>, Vec<_>) =
-        production.spec.databases.iter().partition(|it| it.restore_from.is_none());
-    let known = production.status.iter().flat_map(|status| &status.databases);
-    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
-    let originals = originals.into_iter().map(|it| &it.name);
-    let copies = copies.into_iter().map(|it| &it.name);
-    let all: Vec<_> = originals.chain(unlisted).chain(copies).collect();
-    let chosen = all.iter().find(|it| it.eq_ignore_ascii_case(name)).or(all.first());
-    let remark = chosen.filter(|_| all.len() > 1).map(|database| {
-        format!(
-            "The migrations start in database {database}. For another, change \
-             spec.script.configMap.database of the upgrade."
-        )
-    });
-    (chosen.map(|it| it.to_string()), remark)
+/// The database in which the migrations start, and a remark if there was a choice.
+fn script_database(production: &AvailabilityGroup) -> (Option<String>, Option<String>) {
+    let Some((database, has_others)) = main_database(production) else { return (None, None) };
+    let remark = format!(
+        "The migrations start in database {database}. For another, change \
+         spec.script.configMap.database of the upgrade."
+    );
+    (Some(database.clone()), has_others.then_some(remark))
 }
 
 /// Writes the manifests of the stage and of the upgrade. No file is overwritten.
@@ -250,13 +244,6 @@ fn write_files(
         stage_file.display(),
         upgrade_file.display()
     ))
-}
-
-/// `orders` and 2 for `orders-v2`. A name without a number is version 1.
-fn versioned(name: &str) -> (&str, u32) {
-    let split =
-        name.rsplit_once("-v").and_then(|(base, number)| Some((base, number.parse().ok()?)));
-    split.unwrap_or((name, 1))
 }
 
 /// Production's spec, without what was meant for that group alone.
@@ -341,6 +328,12 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
     let old = production.name_any();
     let new = &stage.name;
     let mut notes = Vec::new();
+    for replica in production.status.iter().flat_map(|status| &status.replicas) {
+        notes.extend(list(&replica.unreplicated).map(|databases| {
+            let replica = &replica.name;
+            format!("Preflight waits while {replica} has {databases} outside the group.")
+        }));
+    }
     if production.spec.backup.is_none() {
         notes.push(format!(
             "{old} has no spec.backup, so {new} cannot be restored after a disaster."

@@ -5,12 +5,13 @@ use super::{
     conditions::condition,
     diagnosis::OperatorState,
     force::Accept,
+    fresh::fresh,
     session::in_words,
     status::{operator_state, replica},
 };
 use crate::{
     api::{AvailabilityGroup, condition::is_true},
-    decide::Reason,
+    decide::{Reason, diagnose::list},
     model::{ReplicaName, claim, condition::ConditionType, status::ReplicaStatus},
 };
 use k8s_openapi::{
@@ -36,12 +37,17 @@ pub async fn rebuild(
     let refused = |cause| format!("nothing was changed: {cause}. To see what to do: {why}");
     let group = session.find(name).await?;
     check(&group, pod).map_err(refused)?;
-    let own = replica(&group, pod)?.unreplicated.join(", ");
-    if !own.is_empty() {
+    let risk = match fresh(&session, &group).await {
+        Ok(group) => {
+            check(&group, pod).map_err(refused)?;
+            let own = list(&replica(&group, pod)?.unreplicated);
+            own.map(|own| format!("{pod} may hold data of {own} that no other replica has."))
+        }
+        Err(why) => Some(format!("{pod} may hold data that no other replica has: {why}.")),
+    };
+    if let Some(risk) = risk {
         let phrase = format!("I accept data loss on {pod}");
-        if accept(&format!("{pod} may hold data of {own} that no other replica has."), &phrase)?
-            != phrase
-        {
+        if accept(&risk, &phrase)? != phrase {
             return Err("nothing was changed: the phrase does not match".into());
         }
         check(&session.find(name).await?, pod).map_err(refused)?;

@@ -2,11 +2,12 @@
 //! and wait for its end.
 
 use super::{
-    KubeSession,
+    KubeSession, Output,
     change::change,
     conditions::condition,
     diagnosis::OperatorState,
     exit::print_progress,
+    restored_group::manifest,
     screen::{kubectl, shell_word, wrapped},
     status::{operator_state, warn_of_silence},
 };
@@ -14,16 +15,12 @@ use crate::{
     api::{
         AvailabilityGroup, Backup, Kind,
         condition::{holds, is_true},
-        fields::{self, CopyPurpose},
-        to_yaml,
         v1alpha1::{
-            AvailabilityGroupSpec,
             availability_group::Database,
             backup::{
                 BackupPolicy, BackupSpec, BackupType, DEFAULT_LOG_INTERVAL_SECONDS,
                 DatabaseRestore, RestoreFrom, Store,
             },
-            pods::Services,
         },
     },
     decide::Reason,
@@ -191,7 +188,7 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
 
 /// Adds a restored database to a group and waits for it. Without a database, returns the manifest
 /// of a restored group.
-pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, String> {
+pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, String> {
     let Wanted { group: name, database, into, at, line } = wanted;
     let into = into.ok_or("--into is missing")?;
     let namespace = &session.namespace;
@@ -217,7 +214,7 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, Str
             point_in_time: at.map(|at| at.to_string()),
             or_create: None,
         };
-        return manifest(group, &into, from);
+        return manifest(&group, &into, from);
     };
     let known = group
         .status
@@ -273,7 +270,7 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<String, Str
         }
     };
     let why = match follow(&session, &name, check).await {
-        Ok(done) => return Ok(done),
+        Ok(done) => return Ok(Output::Screen(done)),
         Err(why) => why,
     };
     let mut group: AvailabilityGroup = session.find(&name).await?;
@@ -300,42 +297,4 @@ fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
     first.is_some_and(|first| at < first.0)
         && condition(status, ConditionType::Stalled)
             .is_some_and(|it| it.reason == Reason::BackupMissing.as_str())
-}
-
-/// A group like this one that begins from its backups. It has neither the addresses,
-/// certificates and connection Secrets of the old one, nor its twin.
-fn manifest(group: AvailabilityGroup, name: &str, from: RestoreFrom) -> Result<String, String> {
-    let copy = fields::copy(&group, CopyPurpose::Restore, name);
-    let mut spec: AvailabilityGroupSpec =
-        serde_json::from_value(copy).map_err(|error| error.to_string())?;
-    let later_databases = if from.point_in_time.is_some() {
-        "# Remove from spec.databases each one that did not exist at that time.\n"
-    } else {
-        ""
-    };
-    spec.restore_from = Some(from);
-    // The original's Secrets lead its applications to the original.
-    for secret in spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
-        *secret = format!("{secret}-{name}");
-    }
-    spec.services =
-        spec.services.map(|old| Services { read_write: None, read_only: None, twin: None, ..old });
-    spec.read_only_routing.take_if(|routing| routing.address.is_some());
-    // A database that is not listed, or that Quorate ignores, would not be restored.
-    let known = group.status.unwrap_or_default().databases;
-    let unlisted = known.into_iter().filter(|it| it.state.as_deref() == Some("Unlisted"));
-    spec.databases.extend(unlisted.map(|it| Database {
-        master_key_password_secret: None,
-        name: it.name,
-        management: None,
-        restore_from: None,
-    }));
-    spec.databases.iter_mut().for_each(|database| database.management = None);
-    let mut made = AvailabilityGroup::new(name, spec);
-    made.metadata.namespace = group.metadata.namespace;
-    let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
-    Ok(format!(
-        "# Nothing was changed. Review this, then pipe it to: {}\n{later_databases}{text}",
-        kubectl("apply -f -")
-    ))
 }

@@ -75,5 +75,14 @@ pub fn in_words(error: &(dyn Error + 'static)) -> String {
         }
         next = cause.source();
     }
-    causes.join(": ")
+    let text = causes.join(": ");
+    let remedy = if text.contains("CaUsedAsEndEntity") {
+        ". The server's own certificate is marked as a CA, which kubectl accepts and Quorate does \
+         not. To fix: give the server a certificate with CA:FALSE"
+    } else if text.contains("NO_PROXY") {
+        ". To fix: remove that entry; keep only host names, domains, addresses and address ranges"
+    } else {
+        ""
+    };
+    text + remedy
 }

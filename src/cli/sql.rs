@@ -1,7 +1,9 @@
 //! `kubectl quorate sql`: runs `sqlcmd` beside the primary, or beside a secondary, as the
 //! administrator of that instance.
 
-use super::{KubeSession, cluster::Cluster, status::replica};
+use super::{
+    KubeSession, cluster::Cluster, exit::print_progress, names::main_database, status::replica,
+};
 use crate::{
     api::{
         AvailabilityGroup,
@@ -38,6 +40,8 @@ pub struct SqlcmdHost {
     namespace: String,
     pod: String,
     password: Secret,
+    /// The database in which the session begins.
+    database: String,
 }
 
 /// Finds the instance and reads its password.
@@ -46,14 +50,33 @@ pub async fn place(
     name: &str,
     read: bool,
     on: Option<String>,
+    database: Option<String>,
 ) -> Result<SqlcmdHost, String> {
     let object: AvailabilityGroup = session.find(name).await?;
+    // A replica is named for a repair, when its databases may not open.
+    let database = database.or_else(|| on.is_none().then(|| default_database(&object))?);
+    let database = database.unwrap_or_else(|| "master".into());
     let pod = match on {
         Some(on) => replica(&object, &on)?.name.clone(),
         None => pod(&object, read)?,
     };
     let admin = admin_secret(&session, name).await?;
-    Ok(SqlcmdHost { password: password_on(&pod, &admin), namespace: session.namespace, pod })
+    Ok(SqlcmdHost {
+        password: password_on(&pod, &admin),
+        namespace: session.namespace,
+        pod,
+        database,
+    })
+}
+
+/// What is written to `master` is neither replicated nor backed up. So a session begins there only
+/// if the group lists no database, not while that fails to open.
+fn default_database(group: &AvailabilityGroup) -> Option<String> {
+    let (database, has_others) = main_database(group)?;
+    if has_others {
+        print_progress(&format!("In database {database}. For another, add --database."));
+    }
+    Some(database.clone())
 }
 
 /// What the password of each instance's administrator is made from.
@@ -147,7 +170,6 @@ pub fn run(
     cluster: &Cluster,
     place: &SqlcmdHost,
     read: bool,
-    database: Option<&str>,
     query: Option<&str>,
 ) -> Result<bool, String> {
     let pipe = format!("/tmp/quorate-{}-{}", std::process::id(), Timestamp::now().as_millisecond());
@@ -177,8 +199,10 @@ pub fn run(
         None if typed => &["--stdin", "--tty"],
         None => &["--stdin"],
     };
-    let ended =
-        exec(flags, TAKE).args(arguments(read, typed, database, query)).status().map_err(absent);
+    let ended = exec(flags, TAKE)
+        .args(arguments(read, typed, &place.database, query))
+        .status()
+        .map_err(absent);
     let _ = giver.kill();
     let _ = giver.wait();
     Ok(ended?.success())
@@ -188,14 +212,12 @@ pub fn run(
 fn arguments<'a>(
     read: bool,
     typed: bool,
-    database: Option<&'a str>,
+    database: &'a str,
     query: Option<&'a str>,
 ) -> Vec<&'a str> {
     let mut arguments = vec!["-S", "localhost", "-C", "-I", "-U", name::ADMIN];
-    // The newer sqlcmd, which is written in Go, refuses -K without a database.
-    let database = database.or(read.then_some("master"));
     arguments.extend(["-K", "ReadOnly"].into_iter().filter(|_| read));
-    arguments.extend(database.into_iter().flat_map(|database| ["-d", database]));
+    arguments.extend(["-d", database]);
     arguments.extend((!typed).then_some("-b"));
     arguments.extend(query.into_iter().flat_map(|query| ["-Q", query]));
     arguments
@@ -227,10 +249,9 @@ mod tests {
     #[test]
     fn a_query_ends_at_its_first_error_and_a_person_may_go_on() {
         let common = "-S localhost -C -I -U quorate_admin";
-        assert_eq!(arguments(false, true, None, None).join(" "), common);
-        assert_eq!(arguments(false, true, Some("a"), None).join(" "), format!("{common} -d a"));
+        assert_eq!(arguments(false, true, "a", None).join(" "), format!("{common} -d a"));
         assert_eq!(
-            arguments(true, false, None, Some("SELECT 1")).join(" "),
+            arguments(true, false, "master", Some("SELECT 1")).join(" "),
             format!("{common} -K ReadOnly -d master -b -Q SELECT 1")
         );
     }

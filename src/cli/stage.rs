@@ -1,7 +1,7 @@
 //! `quorate stage`: what runs in the pods of a staged upgrade beside its script.
 
 use super::{
-    Exit,
+    Exit, Output,
     exit::print_answer,
     job::{operated, say},
 };
@@ -60,7 +60,7 @@ impl StageFiles {
 }
 
 pub fn run(command: StageCommand) -> Exit {
-    print_answer(carry_out(command).map(|()| String::new()))
+    print_answer(carry_out(command).map(|()| Output::Screen(String::new())))
 }
 
 fn carry_out(command: StageCommand) -> Result<(), String> {

@@ -111,6 +111,17 @@ impl Kube {
             .await
     }
 
+    /// Sets an annotation of a claim, or removes it.
+    pub async fn annotate_claim(
+        &self,
+        namespace: &str,
+        name: &str,
+        (key, value): (&str, Option<&str>),
+    ) -> Result<(), Error> {
+        let patch = json!({ "metadata": { "annotations": { key: value } } });
+        self.named::<PersistentVolumeClaim>(namespace, name).merge(&patch).await
+    }
+
     /// An annotation of a StatefulSet. `None`: there is no such StatefulSet, or it lacks the
     /// annotation.
     pub async fn annotation_of_set(

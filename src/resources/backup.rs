@@ -170,6 +170,8 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
                 all.collect(),
             )
         }
+        // It talks to no instance.
+        PodTask::Check(_) => (LOGIN, access_name(group), vec!["ca.crt"], Vec::new()),
         PodTask::Drill { .. } => {
             let own = SqlAddress {
                 address: Some("127.0.0.1".into()),
@@ -238,9 +240,11 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
     let settings = settings(group);
     let arguments: &[&str] = match task {
         PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup => &["pod", "backup"],
-        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Transfer(_) | PodTask::Drill { .. } => {
-            &["pod", "restore"]
-        }
+        PodTask::Restore(_)
+        | PodTask::Import(_)
+        | PodTask::Transfer(_)
+        | PodTask::Drill { .. }
+        | PodTask::Check(_) => &["pod", "restore"],
     };
     let mut mounts = vec![
         mount("store", STORE_FOLDER),
@@ -265,7 +269,7 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         PodTask::Drill { .. } => {
             (order.certificates.as_slice(), [PUBLIC_KEYS.as_slice(), &PRIVATE_KEYS].concat())
         }
-        PodTask::Restore(_) | PodTask::Import(_) => Default::default(),
+        PodTask::Restore(_) | PodTask::Import(_) | PodTask::Check(_) => Default::default(),
     };
     for (i, secret) in certificates.iter().enumerate() {
         let name = format!("quorate-key-{i}");

@@ -2,7 +2,9 @@
 //! Service Binding specification where that has one, and `jdbc-url` is Spring Cloud Bindings'.
 
 use super::{PASSWORD, merged, own_secret};
-use crate::model::{Group, GroupName, LoginName, group::ConnectionSecret, service::SQL_PORT};
+use crate::model::{
+    Group, GroupName, LoginName, SecondaryConnections, group::ConnectionSecret, service::SQL_PORT,
+};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -109,6 +111,11 @@ pub fn password_in_strings(secret: &Secret) -> Option<String> {
     Some(percent_decode_str(password).decode_utf8().ok()?.into())
 }
 
+/// Whether Service `-ro` can lead anywhere. Otherwise readers are sent to the primary.
+pub fn has_readable_secondary(group: &Group) -> bool {
+    group.data_replicas() > 1 && group.secondary_connections != SecondaryConnections::No
+}
+
 /// `services` is the name of the Services to which it leads.
 pub fn secret(
     group: &Group,
@@ -120,6 +127,10 @@ pub fn secret(
     let [host, read_only] = services
         .client_services()
         .map(|it| group.for_clients(&format!("{it}.{}.svc", group.namespace)));
+    let (read_only, read_only_port) = match has_readable_secondary(group) {
+        true => (read_only, group.pods.read_only.port()),
+        false => (host.clone(), group.pods.read_write.port()),
+    };
     let address = Address {
         host: &host,
         port: group.pods.read_write.port(),
@@ -133,7 +144,7 @@ pub fn secret(
         ("host", host.clone()),
         ("port", address.port.to_string()),
         ("read-only-host", read_only),
-        ("read-only-port", group.pods.read_only.port().to_string()),
+        ("read-only-port", read_only_port.to_string()),
         (DATABASE, wanted.database.clone()),
         (USERNAME, login.to_string()),
         (PASSWORD, password.into()),

@@ -25,6 +25,12 @@ pub const FORMER: &str = "quorate.dev/old-settings";
 /// Annotation of pods and Jobs with Quorate's image as it was asked for. A webhook may rewrite the
 /// image itself.
 pub const OWN_IMAGE: &str = "quorate.dev/image";
+/// Annotation of a group. A new value makes the operator look at every replica at once.
+pub const REFRESH: &str = "quorate.dev/refresh";
+/// Annotation of a retired group's claims, which says what would be lost with them.
+pub const ONLY_COPIES: &str = "quorate.dev/only-copies";
+/// Label with which the admission policy refuses to delete a group, a claim or a namespace.
+pub const PROTECTION: &str = "quorate.dev/deletion-protection";
 /// Key in the Secrets with earlier certificates and passwords.
 pub const HISTORY: &str = "history.json";
 /// Condition type of the operator's readiness gate.

@@ -22,6 +22,9 @@ pub enum Event {
     Heal,
     /// It gets a new pod.
     Replace(usize, Disk, Old),
+    /// Every replica gets a new pod and a volume from a moment of its own. Each digit, in base 3,
+    /// chooses last night's, a recent or the present content. With `true`, the claims are new.
+    RestoreEach(u8, bool),
     ClockStepsBack(usize),
     StatusIsLost,
     /// The status is as it was so many changes ago.
@@ -112,6 +115,9 @@ impl World {
             Event::Split(bits) => self.split(bits, &pods),
             Event::Heal => self.heal(),
             Event::Replace(who, disk, old) => self.replace(pod(who), disk, old, backups),
+            Event::RestoreEach(moments, are_new) => {
+                self.restore_each(moments, are_new, &pods, backups)
+            }
             Event::ClockStepsBack(who) => {
                 self.instance(pod(who).as_str()).clock_back += Duration::from_secs(5);
             }
@@ -167,6 +173,27 @@ impl World {
             self.answers_late = (old == Old::Answers).then(|| who.clone());
         }
         self.replace_pod(who, volume.unwrap_or(Volume::Empty));
+    }
+
+    fn restore_each(
+        &mut self,
+        moments: u8,
+        are_new: bool,
+        pods: &[ReplicaName],
+        backups: &Backups,
+    ) {
+        // All at once, so that no primary sees another replica go.
+        pods.iter().for_each(|who| self.instance(who.as_str()).up = false);
+        let present = self.instances.clone();
+        for (who, place) in pods.iter().zip(0..) {
+            let moment = [&backups.last_night, &backups.recent, &present]
+                [usize::from(moments) / 3_usize.pow(place) % 3];
+            let content = moment.get(who).unwrap_or(&present[who]);
+            self.replace_pod(
+                who,
+                if are_new { Volume::Copy(content) } else { Volume::Reverted(content) },
+            );
+        }
     }
 
     fn set_status(&mut self, saved: Option<&Etcd>) {

@@ -35,6 +35,7 @@ fn answer(number: i64) -> Vote {
         mode: Mode::Synchronous,
         number: SequenceNumber(number),
         settled_epoch: Some(2),
+        settled_serial: 0,
         ready: true,
         version: [16, 0, 4225],
         cordoned: false,
@@ -49,7 +50,8 @@ fn answer(number: i64) -> Vote {
 fn evidence(voters: u32, commit_quorum: u32, answers: &[(u32, Vote)]) -> Evidence {
     let voters = (0..voters).map(replica).collect();
     Evidence {
-        quorum: Quorum { voters, changing: BTreeSet::new(), commit_quorum },
+        quorum: Quorum { voters, changing: BTreeSet::new(), commit_quorum, only_copy: None },
+        has_silent_voter: false,
         answers: answers.iter().map(|(i, a)| (replica(*i), a.clone())).collect(),
     }
 }

@@ -15,7 +15,7 @@ use super::{
 };
 use quorate_policy::{
     decide::{
-        Election, Phase, Reason, Step, decide,
+        Election, Phase, Plan, Reason, Step, decide,
         election::OldPrimary,
         observation::{Facts, Probe, Request},
     },
@@ -163,12 +163,16 @@ fn a_group_is_not_ready_while_a_restored_replica_does_not_vote() {
 
 /// Whether the group starts as a restored one, after the facts of each replica were changed.
 fn starts_as_restored(world: &mut World, change: impl Fn(&str, &mut Facts)) -> bool {
+    with_facts(world, change).reason == Reason::VolumesRestored
+}
+
+fn with_facts(world: &mut World, change: impl Fn(&str, &mut Facts)) -> Plan {
     let mut observation = world.observe();
     for (name, replica) in &mut observation.replicas {
         let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
         change(name.as_str(), facts);
     }
-    decide(&observation).reason == Reason::VolumesRestored
+    decide(&observation)
 }
 
 #[test]
@@ -181,6 +185,10 @@ fn volumes_of_another_group_are_a_restore_only_if_none_of_the_own_is_left() {
                 facts.group.as_mut().unwrap().id = Some("another group".into());
             }
         };
+        world.group.managed.reinstate = None;
+        let plan = with_facts(&mut world, exchange);
+        assert_eq!(plan.reason.as_str() == "LaterCommits", starts, "{foreign:?}");
+        world.group.managed.reinstate = plan.message.rsplit(' ').next().unwrap().parse().ok();
         assert_eq!(starts_as_restored(&mut world, exchange), starts, "{foreign:?}");
     }
 }
@@ -443,4 +451,105 @@ fn the_recorded_commit_quorum_is_never_above_the_engines() {
         _ => Fate::Lands,
     });
     assert_eq!(world.record.unwrap().commit_quorum, 0);
+}
+
+/// The first primary is the only one with a copy until the others have joined it.
+#[test]
+fn a_primary_that_restarts_while_it_has_the_only_copy_is_elected_again() {
+    for replicas in 2..=3 {
+        let mut world = World::new(group(1, false));
+        world.healthy();
+        assert!(world.write(&name(A), 1));
+        world.scale(replicas);
+        let counts = |it: &World, _: &_| it.record.as_ref().unwrap().voters.len() > 1;
+        while !counts(&world, &()) {
+            world.pass_with(|step| {
+                if matches!(step, Step::Join { .. }) { Fate::Ends } else { Fate::Lands }
+            });
+        }
+        world.restart(A);
+        world.healthy();
+        assert_eq!(world.primaries(), [A]);
+    }
+}
+
+/// The secondary was marked as synchronized in the snapshot. The other one has missed what the
+/// primary did without it, and the record has not changed since.
+#[test]
+fn a_restarted_secondary_is_not_promoted_on_its_own_word_while_a_voter_is_silent() {
+    let mut world = three(FailoverEngine::Local);
+    world.kill(C);
+    (0..10).for_each(|_| drop(world.pass()));
+    let snapshot = world.instance(B).clone();
+    assert!(world.write(&name(A), 1));
+    world.kill(A);
+    world.replace_pod(&name(B), Volume::Reverted(&snapshot));
+    world.restart(C);
+    (0..30).for_each(|_| drop(world.pass()));
+    assert!(world.pass().message.contains("may be a snapshot"), "{}", world.pass().message);
+    world.restart(A);
+    world.healthy();
+}
+
+#[test]
+fn the_other_two_start_after_a_power_cut_in_which_one_node_is_lost() {
+    for (lost, hides_log_end) in [(A, false), (A, true), (B, false), (C, true)] {
+        let mut world = World { hides_log_end, ..three(FailoverEngine::Local) };
+        assert!(world.write(&name(A), 1));
+        [A, B, C].into_iter().for_each(|replica| world.instance(replica).up = false);
+        world.operator_restarts();
+        [A, B, C].into_iter().filter(|it| *it != lost).for_each(|replica| world.restart(replica));
+        world.until("a primary", Duration::from_secs(60), |it, _| !it.primaries().is_empty());
+    }
+}
+
+#[test]
+fn a_missing_record_is_not_taken_from_volumes_of_two_groups() {
+    let mut world = three(FailoverEngine::Local);
+    [A, B, C].into_iter().for_each(|replica| world.restart(replica));
+    world.record = None;
+    let mut observation = world.observe();
+    for (replica, it) in &mut observation.replicas {
+        let Probe::Answered(facts) = &mut it.probe else { panic!("silent") };
+        let is_left_over = replica.as_str() != A;
+        facts.group.as_mut().unwrap().id =
+            Some(if is_left_over { "earlier" } else { "own" }.into());
+        facts.stored.settled.as_mut().unwrap().epoch += u64::from(is_left_over);
+    }
+    let plan = decide(&observation);
+    assert!(
+        plan.message.contains("group_id earlier") && plan.message.contains("group_id own"),
+        "{plan:?}"
+    );
+    assert!(!plan.steps().any(|step| matches!(step, Step::Record(_))));
+}
+
+#[test]
+fn a_missing_record_waits_for_a_pod_that_is_starting() {
+    let mut world = three(FailoverEngine::Local);
+    [A, B, C].into_iter().for_each(|replica| world.kill(replica));
+    world.record = None;
+    [A, B].into_iter().for_each(|replica| world.restart(replica));
+    (0..10).for_each(|_| drop(world.pass()));
+    assert!(world.record.is_none());
+    world.until("a primary", Duration::from_mins(5), |it, _| !it.primaries().is_empty());
+}
+
+#[test]
+fn an_older_volume_of_a_restored_group_is_elected_only_after_it_has_caught_up() {
+    let restores = [(Replace(0, Reverted, Ends), 4), (Replace(2, Restored, Lives), REST)];
+    loses_nothing(TWO, &[restores[0], restores[1], (Replace(0, Copied, Ends), 0)]);
+}
+
+#[test]
+fn a_missing_record_waits_for_a_later_version_also_while_the_last_primary_is_away() {
+    let mut world = three(FailoverEngine::Local);
+    [A, B, C].into_iter().for_each(|replica| world.kill(replica));
+    world.record = None;
+    [B, C].into_iter().for_each(|replica| world.restart(replica));
+    world.wait(Duration::from_mins(10));
+    let mut observation = world.observe();
+    let later = json!([{ "name": "orders-v2", "state": "Online", "is_later": true, "is_earlier": false, "wants_name": true }]);
+    observation.other_versions = serde_json::from_value(later).unwrap();
+    assert_eq!(decide(&observation).reason.as_str(), "LaterCommits");
 }

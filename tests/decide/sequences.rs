@@ -38,6 +38,10 @@ const SHAPES: [Shape; 8] = [
     (5, false, 2),
 ];
 
+/// One, two and three replicas, as the defaults make them, and two with a commit quorum.
+const SMALL: [Shape; 5] =
+    [(1, false, 0), (2, false, 0), (2, false, 1), (2, true, 0), (3, false, 1)];
+
 #[derive(Clone, Debug)]
 pub struct Sequence {
     pub shape: Shape,
@@ -60,6 +64,8 @@ struct Run {
     world: World,
     backups: Backups,
     row: u32,
+    /// A person has given up later commits, and the group has not been healthy since.
+    has_order: bool,
 }
 
 impl Run {
@@ -68,7 +74,7 @@ impl Run {
         world.group.commit_quorum = Some(quorum);
         world.group.failover.minimum_interval = Duration::ZERO;
         world.healthy();
-        let mut run = Self { world, backups: Backups::default(), row: 0 };
+        let mut run = Self { world, backups: Backups::default(), row: 0, has_order: false };
         run.backups.last_night = run.world.instances.clone();
         for _ in 0..2 {
             run.passes(REST).unwrap();
@@ -98,6 +104,7 @@ impl Run {
 
     fn pass(&mut self) -> Result<Plan, String> {
         let (plan, version) = self.world.look();
+        self.give_up_rows(&plan);
         self.world.carry_out(&plan, version, |_| super::world::Fate::Lands);
         self.keep_limits(&plan);
         self.world.wait(plan.recheck);
@@ -135,13 +142,47 @@ impl Run {
         if who == 0 && is_alone { event } else { Event::Replace(who, disk, Old::Ends) }
     }
 
+    /// A person gives up later commits when the group asks for that. A restored group then has to
+    /// keep what its newest volumes have. Without an order, it may lose only rows of which the
+    /// record did not know.
+    fn give_up_rows(&mut self, plan: &Plan) {
+        let world = &mut self.world;
+        self.has_order &= plan.reason != Reason::Healthy;
+        if plan.reason.as_str() == "LaterCommits" {
+            world.group.managed.reinstate = plan.message.rsplit(' ').next().unwrap().parse().ok();
+            self.has_order = true;
+        }
+        if plan.reason != Reason::VolumesRestored {
+            return;
+        }
+        let record = world.record.as_ref().unwrap();
+        let position =
+            |it: &Instance| it.settled.as_ref().map(|it| (it.epoch as i64, it.serial as i64));
+        let pods = world.pods();
+        let with_data =
+            pods.iter().filter(|it| record.voters.contains(*it) && !it.as_str().contains("-c-"));
+        let volumes: Vec<_> =
+            with_data.map(|it| &world.instances[it]).filter(|it| it.copy.is_some()).collect();
+        let newest = volumes.iter().map(|it| position(it)).max().flatten();
+        if self.has_order || record.volumes.values().all(|it| Some((it.epoch, it.serial)) <= newest)
+        {
+            let newest = || volumes.iter().filter(|it| position(it) == newest);
+            let stays = |row: &u32| match world.hides_log_end {
+                true => newest().all(|it| it.log.contains(row)),
+                false => newest().any(|it| it.log.contains(row)),
+            };
+            world.acknowledged = world.acknowledged.iter().copied().filter(stays).collect();
+        }
+    }
+
     /// The other limits there. A secondary's old process has ended by the time that its successor
-    /// votes. Whoever restores or deletes every volume gives up what came later, and has stopped
-    /// the group.
+    /// votes. Whoever restores or deletes every volume has stopped the group.
     fn keep_limits(&mut self, plan: &Plan) {
         let world = &mut self.world;
         if [Reason::VolumesRestored, Reason::CreatingGroup].contains(&plan.reason) {
             world.end_orphans();
+        }
+        if plan.reason == Reason::CreatingGroup {
             world.acknowledged.clear();
         }
         for replica in world.pods() {
@@ -225,11 +266,16 @@ impl Player {
         if sequence.is_manual {
             world.group.failover.mode = FailoverMode::Manual;
         }
-        let loses = |(event, _): &(Event, u8)| matches!(event, Event::Replace(_, disk, _) if *disk != Disk::Same);
+        let loses = |(event, _): &(Event, u8)| match event {
+            Event::Replace(_, disk, _) => *disk != Disk::Same,
+            _ => matches!(event, Event::RestoreEach(..)),
+        };
         let mut play = || {
             for (at, (event, passes)) in sequence.events.iter().enumerate() {
                 if matches!(event, Event::OperatorEnds(_)) {
-                    run.keep_limits(&decide(&run.world.observe()));
+                    let plan = decide(&run.world.observe());
+                    run.give_up_rows(&plan);
+                    run.keep_limits(&plan);
                 }
                 run.world.undergo(run.within_limits(*event, at, sequence), &run.backups);
                 run.write()?;
@@ -291,6 +337,7 @@ const FAULTS: [Kind; 9] = [
 const ORPHAN: Kind =
     |dice| Event::Replace(who(dice), disk(dice), [Old::Lives, Old::Answers][dice.roll(2)]);
 const VOLUME: Kind = |dice| Event::Replace(who(dice), disk(dice), Old::Ends);
+const RESTORE: Kind = |dice| Event::RestoreEach(dice.roll(243) as u8, true);
 const CLOCK: Kind = |dice| Event::ClockStepsBack(who(dice));
 const LOST: Kind = |_| Event::StatusIsLost;
 const OLDER: Kind =
@@ -300,7 +347,9 @@ const QUORUM: Kind = |dice| Event::CommitQuorum([0, 0, 1][dice.roll(3)]);
 
 /// A sequence has one of these sets of events, and few kinds of faults. With all kinds at once, the
 /// events that a loss needs would hardly ever meet.
-const TOPICS: [(&[Kind], &[Shape]); 9] = [
+const TOPICS: [(&[Kind], &[Shape]); 11] = [
+    (&[RESTORE], &SMALL),
+    (&[|dice| Event::Scale([1, 1, 2, 3][dice.roll(4)]), LOST], &SMALL),
     (&[ORPHAN], &SHAPES),
     (&[ORPHAN, VOLUME], &SHAPES),
     (&[VOLUME], &SHAPES),
@@ -370,6 +419,22 @@ fn a_sample_of_sequences_loses_nothing() {
 #[ignore = "long"]
 fn the_deep_search_finds_no_loss() {
     search_seeds(SAMPLE..DEEP);
+}
+
+#[test]
+fn volumes_of_any_moments_keep_what_the_newest_one_has() {
+    let mut all = Vec::new();
+    for shape @ (synchronous, witness, _) in SMALL {
+        for moments in 0..3_u8.pow(synchronous + u32::from(witness)) {
+            for (are_new, engine) in [(true, 0), (true, 1 << 7), (false, 0)] {
+                let sequence = Sequence::of(shape, &[(Event::RestoreEach(moments, are_new), REST)]);
+                // Within five minutes, a claim that was reverted looks like one that was not.
+                let has_recent = (0..3).any(|place| moments / 3_u8.pow(place) % 3 == 1);
+                all.extend((are_new || !has_recent).then_some(Sequence { engine, ..sequence }));
+            }
+        }
+    }
+    search((0..).zip(all));
 }
 
 /// Each event, at each pass of a failover and of a scale-down. Then the primary is lost.

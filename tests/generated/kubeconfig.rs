@@ -78,3 +78,33 @@ fn the_plugin_chooses_cluster_user_and_namespace_as_kubectl_does() {
         assert!(output.status.code() == Some(1) && said.contains(words), "{arguments}: {said}");
     }
 }
+
+/// The proxy is such a port, too. Nothing listens at the cluster's own address.
+#[test]
+fn the_plugin_chooses_a_proxy_as_kubectl_does() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    cluster(folder, "east", "east", 403);
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("http://{}", proxy.local_addr().unwrap());
+    let mut named: serde_json::Value =
+        serde_json::from_slice(&fs::read(folder.join("east")).unwrap()).unwrap();
+    named["clusters"][0]["cluster"]["proxy-url"] = address.as_str().into();
+    fs::write(folder.join("named"), named.to_string()).unwrap();
+    // It hangs up at once.
+    std::thread::spawn(move || proxy.incoming().for_each(drop));
+    for (kubeconfig, exempt, is_direct) in [
+        ("east", ",example.com", true),
+        ("east", "example.com,", true),
+        ("east", "example.com,<local>", true),
+        ("named", "127.0.0.0/8", false),
+        ("named", ",127.0.0.1", false),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command.arg("status").current_dir(folder).env_clear().env("KUBECONFIG", kubeconfig);
+        let output = command.env("HTTPS_PROXY", &address).env("NO_PROXY", exempt).output().unwrap();
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(1) && !said.contains("NO_PROXY"), "{exempt}: {said}");
+        assert_eq!(said.contains("east got"), is_direct, "{kubeconfig} {exempt}: {said}");
+    }
+}

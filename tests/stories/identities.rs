@@ -186,6 +186,7 @@ async fn a_group_whose_volumes_are_all_older_starts_once_all_of_them_answer() {
     stage.pass(seconds(60)).await;
     stage.check(stage.condition("FailoverBlocked").is_some(), "orders-2 may have every commit");
     stage.heal_all();
+    stage.gives_up_later_commits().await;
     stage.writes_rows(3).await;
     stage.check(stage.events("VolumesRestored").len() == 1, "no event tells of the restore");
     stage.ends_well(seconds(180), vec![]).await;

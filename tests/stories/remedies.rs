@@ -24,6 +24,7 @@ const STORIES: &[(&str, &str, &str)] = &[
     ("HibernationBlocked", "hibernation", "a_group_whose_backups_fail"),
     ("ImageUnusable", "updates", "an_image_that_cannot_be_used"),
     ("InvalidSpec", "reports", "a_group_that_cannot_be_read"),
+    ("LaterCommits", "later_commits", "a_group_whose_status_knows"),
     ("ManualFailoverOnly", "remedies", "a_planned_failover_ends"),
     ("NameTaken", "remedies", "a_new_group_starts_once"),
     ("NewerFormat", "releases/newer", "instances_that_are_too_new_get"),

@@ -12,6 +12,7 @@ async fn a_group_comes_back_with_the_rows_of_its_snapshot() {
     stage.writes_rows(2).await;
 
     stage.put_back(&snapshot);
+    stage.gives_up_later_commits().await;
     stage.writes_rows(3).await;
 
     stage.delete_group().await;

@@ -11,6 +11,7 @@ pub mod geo;
 mod history;
 pub mod log_backups;
 mod logins;
+mod only_copies;
 mod own_commits;
 mod placement;
 mod policies;
@@ -306,6 +307,7 @@ async fn another_attempt_keeps_a_stage_that_has_rows_which_production_has_lost()
     stage.put_back(&snapshot);
     correct(&stage);
     keeps("only copy").await;
+    stage.starts_from_its_snapshot().await;
     stage.until("Ready", seconds(400), Stage::is_ready).await;
     let dba = stage.connection("person", "orders-rw.shop.svc").in_master();
     dba.run("ALTER AVAILABILITY GROUP [orders] REMOVE DATABASE [orders]; DROP DATABASE [orders];")

@@ -24,8 +24,8 @@ pub struct ServerObjects {
     /// only where clients can write. Needs `sqlagent.enabled`. Default: Ignore.
     pub agent_jobs: Option<Synchronization>,
     /// Makes a group of role Retired or Clone production: its Agent jobs run, and the fence of an
-    /// upgrade that no longer exists opens. Copy `status.election.role.since`; any other value has
-    /// no effect.
+    /// upgrade that no longer exists opens. Also starts a group with reason `LaterCommits` without
+    /// those commits. Copy the number from the status; any other value has no effect.
     pub reinstate: Option<i64>,
     /// Objects that each instance keeps for itself.
     pub exclude: Option<Excluded>,

@@ -344,7 +344,7 @@ pub struct ReadOnly {
     /// lost, but production stays read-only for longer, and readers may see old data. Default: false.
     pub immediate: Option<bool>,
     /// Logins that may connect to the primary while production is read-only, such as for
-    /// monitoring. They must not write. Default: none.
+    /// monitoring. They must not write, and are refused after the switch. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20), inner(length(min = 1, max = 128)))]
     pub allowed_logins: Vec<String>,

@@ -11,7 +11,7 @@ use crate::model::{
     format::Format,
     hibernation::Hibernation,
     stage_fence::StageState,
-    status::{DatabaseStatus, ProgressStatus, ReplicaStatus},
+    status::{DatabaseStatus, OnlyCopies, ProgressStatus, ReplicaStatus},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
@@ -102,6 +102,11 @@ pub struct AvailabilityGroupStatus {
     pub backup: Option<GroupBackupStatus>,
     /// The last restore into this group. Once set, `spec.restoreFrom` is ignored.
     pub restored: Option<Restored>,
+    /// What would be lost with the volumes of a retired group. Absent: the group is not retired, or
+    /// was not looked at yet.
+    pub only_copies: Option<OnlyCopies>,
+    /// The last value of annotation `quorate.dev/refresh` after which every replica was looked at.
+    pub refreshed: Option<String>,
 }
 
 /// The staged upgrade in which a group takes part.

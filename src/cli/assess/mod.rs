@@ -3,7 +3,10 @@
 mod secret;
 mod source;
 
-use super::exit::{Exit, print_answer, print_cluster_answer, print_progress};
+use super::{
+    Output,
+    exit::{Exit, print_answer, print_cluster_answer, print_progress},
+};
 use crate::{
     api::{self, v1alpha1::availability_group::Edition},
     assess::{self, BackupLocation, Choices, Findings, Heading},
@@ -58,7 +61,9 @@ pub fn run(arguments: &AssessArguments) -> Exit {
         Ok(answer) => answer,
         Err(error) => return print_cluster_answer(Err(error)),
     };
-    print_answer(Ok(text));
+    if print_answer(Ok(Output::Document(text))) != Exit::Done {
+        return Exit::Failed;
+    }
     let counts = [Heading::Blocked, Heading::Unknown, Heading::Manual]
         .map(|it| format!("{it}: {}", findings.count(it)));
     print_progress(&format!("{}. See the comments.", counts.join(". ")));

@@ -2,6 +2,7 @@
 //! their Jobs. No reconcile waits for that.
 
 pub mod history;
+pub mod remembered;
 pub mod status;
 
 pub use status::known;

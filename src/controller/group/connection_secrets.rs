@@ -12,7 +12,7 @@ use crate::{
         runtime::background::{Background, QUERY_WAIT_TIMEOUT},
         shared::Shared,
     },
-    decide::{desired, versions},
+    decide::{desired, role, versions},
     k8s::{Error, Kube},
     model::{
         Group, GroupName, GroupRole, Login, LoginName,
@@ -37,7 +37,8 @@ pub struct ConnectionSecrets {
     known: Option<BTreeSet<String>>,
     /// A hash of all inputs of the connection Secrets. A change triggers a new comparison.
     inputs: String,
-    /// The names of the connection Secrets whose content was outdated at the last comparison.
+    /// The names of the connection Secrets whose content was outdated at the last comparison with
+    /// these inputs.
     outdated: Background<BTreeSet<String>>,
     /// Writes the outdated connection Secrets in this reconcile. `None`: no Secret is outdated.
     writer: Option<Arc<SecretWriter>>,
@@ -80,12 +81,18 @@ impl Reader for ConnectionSecrets {
             has_users(object) && !versions::withholds_services(observation) && !is_restoring_stage;
         let is_stage = desired::awaits_upgrade(observation)
             || object.status.as_ref().is_some_and(|it| it.role == Some(GroupRole::Stage));
-        let inputs =
-            (group.generation, &access.version, &services, &authorities, &accepted, has_users);
+        // A restore has yet to show whether this group gets the Services of the database's name. An
+        // application that started now would keep the host of the group's own.
+        let lacks_host = group.database_name().is_some()
+            && desired::traffic_name(observation).is_none()
+            && !is_stage
+            && matches!(role::of(observation), GroupRole::Production | GroupRole::Follower);
+        let place = (&services, has_users, lacks_host, is_stage);
+        let inputs = (group.generation, &access.version, place, &authorities, &accepted);
         let inputs = hash(&format!("{inputs:?}"));
-        if !self.outdated.is_running() && self.inputs != inputs {
+        if self.inputs != inputs {
             self.inputs = inputs;
-            self.outdated.expire();
+            self.outdated = Background::default();
         }
         let writer = LazyLock::new(|| {
             Arc::new(SecretWriter {
@@ -98,6 +105,7 @@ impl Reader for ConnectionSecrets {
                 accepted,
                 has_users,
                 is_stage,
+                lacks_host,
                 former: unused,
             })
         });
@@ -106,6 +114,9 @@ impl Reader for ConnectionSecrets {
             self.outdated.ask_and_wait(SECRET_READ_INTERVAL, QUERY_WAIT_TIMEOUT, compare).await;
         } else {
             self.outdated.ask(SECRET_READ_INTERVAL, compare).await;
+        }
+        if self.outdated.get().is_none() {
+            observation.upkeep.unread_secrets.extend(listed(group).map(|(_, it)| it.name.clone()));
         }
         if let Some(outdated) = self.outdated.get().filter(|names| !names.is_empty()) {
             observation.upkeep.outdated_secrets.clone_from(outdated);
@@ -219,6 +230,8 @@ pub struct SecretWriter {
     has_users: bool,
     /// Whether the group waits for the switch of an upgrade.
     is_stage: bool,
+    /// Whether it is not known yet to which Service the Secrets have to lead.
+    lacks_host: bool,
     /// The connection Secrets that have left the spec.
     former: BTreeSet<String>,
 }
@@ -330,7 +343,7 @@ impl SecretWriter {
     }
 
     /// The desired content of a connection Secret. `None`: the Secret belongs to another group, or
-    /// no password is known.
+    /// its host or its password is not known.
     fn wanted(
         &self,
         login: &Login,
@@ -342,7 +355,7 @@ impl SecretWriter {
             Some(live) => self.may_write(live)?,
             None => self.may_create(&secret.name),
         };
-        if !may_write {
+        if !may_write || self.lacks_host {
             return Ok(None);
         }
         let secret =

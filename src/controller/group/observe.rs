@@ -8,7 +8,7 @@
 
 use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
 use crate::{
-    api::{AvailabilityGroup, Failover, v1alpha1::FailoverRequestMode},
+    api::{AvailabilityGroup, Failover, condition::is_true, v1alpha1::FailoverRequestMode},
     controller::{
         backup,
         connect::{credentials::Urgency, instances::Instances},
@@ -18,7 +18,7 @@ use crate::{
             requeue::{UNDECIDED_RETRY_DELAY, Undecided},
             wakeups::Key,
         },
-        shared::{Shared, UNREAD, condition_of},
+        shared::{Before, Shared, UNREAD, condition_of},
         watch::{self, objects::age_seconds, snapshot::Snapshot},
     },
     decide::{
@@ -44,6 +44,8 @@ pub struct Observed {
 
 pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Observed, Undecided> {
     let watched = watched_object(shared, key, state).await?;
+    // It is read before the probes, so that they are no older than the request.
+    let refresh = shared.stores.groups.get(&key.0, &key.1).and_then(|it| it.refresh.clone());
     answers::collect(shared, state).await;
     let (mut instances, mut snapshot) = connect(shared, &watched, state).await?;
     // Unless the group is idle, the `AvailabilityGroup` is reread from the API server, because the
@@ -60,7 +62,8 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
         probe(&object, &instances, &snapshot, state).await;
     }
 
-    let observation = first_facts(shared, &object, &instances, &snapshot, state);
+    let observation =
+        Observation { refresh, ..first_facts(shared, &object, &instances, &snapshot, state) };
     let mut observed = Observed { observation, object, instances, snapshot };
     run_readers(shared, &mut observed, state).await;
     let observation = &mut observed.observation;
@@ -222,6 +225,7 @@ fn first_facts(
         update: state.update.facts(object, group, wall),
         pending_volume: state.applied.pending_volume(),
         postponed: state.applied.is_postponed(object, group),
+        unready: unready(object, state.last_status.get().or(status)),
         spec_error: state.spec.error().map(Into::into),
         ..Observation::new((**group).clone())
     };
@@ -235,6 +239,14 @@ fn first_facts(
     state.timers.time_log(&mut observation, Instant::now());
     state.failures.work("reading status.election", stored::record_error(object));
     observation
+}
+
+/// The reason of condition Ready, unless that is True for the present spec.
+fn unready(object: &AvailabilityGroup, status: Before<'_>) -> Option<String> {
+    let ready = condition_of(status, ConditionType::Ready);
+    let holds =
+        ready.is_some_and(|it| is_true(it) && it.observed_generation == object.metadata.generation);
+    (!holds).then(|| ready.map(|it| it.reason.clone()).unwrap_or_default())
 }
 
 async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State) {

@@ -7,14 +7,15 @@ use super::{
 };
 use crate::{
     controller::{
-        backup::{BackupReader, history::HistorySchedule},
+        backup::{BackupReader, history::HistorySchedule, remembered::RememberedBackups},
         managed::ManagedReader,
         readers::{
             ReadContext, Reader, claims::ClaimReader, diagnostics::Diagnostics,
-            free_space::FreeSpace, log_backups::LogBackups, long_transactions::LongTransactions,
-            lost_events::LostEvents, missing_pods::MissingPods, orphaned_users::OrphanedUsers,
-            pages::DamagedPages, progress::ProgressReader, unlisted_logins::UnlistedLogins,
-            upgrade::UpgradeCheck, users::Users,
+            free_space::FreeSpace, late_commits::LateCommitReader, log_backups::LogBackups,
+            long_transactions::LongTransactions, lost_events::LostEvents,
+            missing_pods::MissingPods, orphaned_users::OrphanedUsers, pages::DamagedPages,
+            progress::ProgressReader, unlisted_logins::UnlistedLogins, upgrade::UpgradeCheck,
+            users::Users,
         },
         twin::TwinReader,
     },
@@ -62,6 +63,7 @@ readers! {
     managed: ManagedReader,
     backups: BackupReader,
     users: Users,
+    late_commits: LateCommitReader,
     orphaned_users: OrphanedUsers,
     diagnostics: Diagnostics,
     connection_secrets: ConnectionSecrets,
@@ -69,6 +71,8 @@ readers! {
     // Hibernation stops pods only if no volume claim is being deleted. The claims are read last, so
     // that this fact is as fresh as possible when the plan is made.
     claims: ClaimReader,
+    // It needs the claims, by which a restored volume is known.
+    remembered_backups: RememberedBackups,
     // It needs the claims, and waits only if a switchover is due.
     pages: DamagedPages,
 }

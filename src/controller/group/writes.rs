@@ -133,6 +133,13 @@ impl KubeWriter {
                 let grace = crate::decide::rollout::outdated::grace_seconds(observation, replica);
                 self.kube.delete_pod_within(&group.namespace, replica.as_str(), uid, grace).await
             }
+            Step::NoteOnlyCopies { claims, note } => {
+                for claim in claims {
+                    let annotation = (resources::ONLY_COPIES, note.as_deref());
+                    self.kube.annotate_claim(&group.namespace, claim, annotation).await?;
+                }
+                Ok(())
+            }
             Step::SetOwners => volumes::set_owners(&self.kube, observation).await,
             Step::MigratePod(replica) => {
                 let Some(observed) = observation.replicas.get(replica) else { return Ok(()) };

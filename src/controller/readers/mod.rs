@@ -4,6 +4,7 @@
 pub mod claims;
 pub mod diagnostics;
 pub mod free_space;
+pub mod late_commits;
 pub mod log_backups;
 pub mod long_transactions;
 pub mod lost_events;

@@ -10,6 +10,7 @@ use crate::{
     decide::{
         Observation,
         backup::recoverable,
+        managed::spec_login,
         observation::{DatabaseUser, Probe},
     },
     model::{DatabaseName, ReplicaName, name::is_same},
@@ -21,6 +22,7 @@ const TITLE: &str = "reading its database users";
 
 struct FoundUsers {
     primary: ReplicaName,
+    asked: BTreeSet<DatabaseName>,
     by_database: BTreeMap<DatabaseName, BTreeMap<String, DatabaseUser>>,
     /// The last error of a database whose users could not be read.
     error: Option<String>,
@@ -30,11 +32,13 @@ struct FoundUsers {
 pub struct Users {
     found: Option<FoundUsers>,
     reading: Option<Task<FoundUsers>>,
+    /// The last answer is to a question from before a database came online.
+    is_behind: bool,
 }
 
 impl Reader for Users {
     fn is_due(&self) -> bool {
-        self.reading.is_some()
+        self.reading.is_some() || self.is_behind
     }
 
     async fn read(
@@ -42,14 +46,18 @@ impl Reader for Users {
         ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
     ) {
         let databases = databases(observation);
+        self.is_behind = false;
         match observation.settled_primary().filter(|_| !databases.is_empty()) {
             Some(primary) => {
-                let ask = || Task::spawn(ask(instances.clone(), primary.clone(), databases));
+                let ask =
+                    || Task::spawn(ask(instances.clone(), primary.clone(), databases.clone()));
                 self.reading.get_or_insert_with(ask);
                 if let Some(answer) = ended(&mut self.reading, QUERY_WAIT_TIMEOUT).await {
                     self.found = answer.ok();
                     failures.work(TITLE, self.found.as_ref().and_then(|found| found.error.clone()));
                 }
+                self.is_behind = (self.found.as_ref())
+                    .is_none_or(|found| found.primary != *primary || found.asked != databases);
             }
             None => failures.work(TITLE, None),
         }
@@ -70,7 +78,9 @@ fn databases(observation: &Observation) -> BTreeSet<DatabaseName> {
     let cutover = observation.record.as_ref().and_then(|record| record.cutover.as_ref());
     let opened =
         cutover.filter(|it| it.opened.is_some()).into_iter().flat_map(|it| it.databases.keys());
+    let logins = spec_login::desired(observation);
     let wanted = probe::databases_with_users(&observation.group)
+        .chain(logins.iter().flat_map(|login| login.databases.keys()))
         .chain(opened)
         .chain(recoverable::expected(observation));
     let on_primary = |wanted: &DatabaseName| {
@@ -89,12 +99,12 @@ async fn ask(
 ) -> FoundUsers {
     let mut by_database = BTreeMap::new();
     let mut error = None;
-    for database in databases {
+    for database in &databases {
         let batch = Batch { database: Some(database.clone()), ..query(probe::USERS) };
         match instances.run(&primary, &batch).await.and_then(|answer| probe::read_users(&answer)) {
-            Ok(users) => drop(by_database.insert(database, users)),
+            Ok(users) => drop(by_database.insert(database.clone(), users)),
             Err(why) => error = Some(format!("{database} on {primary}: {why}")),
         }
     }
-    FoundUsers { primary, by_database, error }
+    FoundUsers { primary, asked: databases, by_database, error }
 }

@@ -9,7 +9,9 @@ use crate::{
         diagnose::list,
         observation::upgrade::UpgradeStep,
         reason::Effect,
-        upgrade::{Reason, Record, UpgradeObservation, need_for_old_version, protected},
+        upgrade::{
+            ONLY_COPIES, Reason, Record, UpgradeObservation, need_for_old_version, protected,
+        },
     },
     model::{FenceState, condition::ConditionType, upgrade::RehearsalMode},
 };
@@ -55,10 +57,11 @@ pub fn all(
         let reason = if follows { "Follows" } else { "Behind" };
         all.push(condition(ConditionType::DrProtected, follows, reason, &why));
     }
-    all.push(fact(
-        ConditionType::SafeToRetire,
-        safe_to_retire(observation, record, message, status),
-    ));
+    let (is_safe, why) = safe_to_retire(observation, record, message, status);
+    all.push(match only_copies(observation).filter(|_| is_safe) {
+        Some((holds, why)) => condition(ConditionType::SafeToRetire, holds, ONLY_COPIES, &why),
+        None => fact(ConditionType::SafeToRetire, (is_safe, why)),
+    });
     all.extend(
         step.is_last().then(|| made(ConditionType::Succeeded, step == UpgradeStep::Succeeded)),
     );
@@ -126,6 +129,20 @@ fn rollback(observation: &UpgradeObservation, record: &Record) -> (bool, String)
         _ => "spec.abort makes production writable again, with no data loss",
     };
     (!record.cutover.has_switched() && !record.step.is_last(), why.into())
+}
+
+/// `SafeToRetire` for an old version that has data of its own, or is not known to have none.
+fn only_copies(observation: &UpgradeObservation) -> Option<(Option<bool>, String)> {
+    let old = observation.production.found.as_ref()?;
+    let name = &old.name;
+    let Some(copies) = &old.only_copies else {
+        return Some((None, format!("{name} has not reported yet whether it has data of its own")));
+    };
+    let note = copies.to_note();
+    if !copies.found.is_empty() {
+        return Some((Some(false), format!("keep {name} until you have saved this: {note}")));
+    }
+    (!copies.unknown.is_empty()).then(|| (None, format!("{name} may have data of its own: {note}")))
 }
 
 /// Clients on the old group do not make it False: the old application has some until it is removed.

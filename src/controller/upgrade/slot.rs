@@ -133,6 +133,7 @@ impl SlotObserver {
                 fields: fields::hashes(&desired),
             },
             readers: snapshot.selects_readers(),
+            only_copies: object.status.as_ref().and_then(|it| it.only_copies.clone()),
         };
         Some((group, instances))
     }

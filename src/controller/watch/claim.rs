@@ -5,6 +5,7 @@ use crate::{
     controller::runtime::wakeups::Key,
     decide::observation::ClaimFacts,
     k8s::{is_workload, sizes},
+    resources::ONLY_COPIES,
 };
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt as _;
@@ -33,6 +34,7 @@ impl WatchedClaim {
             resize_error: resize_error
                 .and_then(|it| Some(format!("{:.300}", it.message.as_ref()?))),
             waits_for_node: conditions.clone().any(|it| it.type_ == "FileSystemResizePending"),
+            only_copies: claim.annotations().get(ONLY_COPIES).map(|it| format!("{it:.10000}")),
             is_owned: owners.iter().any(|owner| is_workload(&name, owner)),
             other_owner: other.map(|owner| format!("{:.63} {:.253}", owner.kind, owner.name)),
         };

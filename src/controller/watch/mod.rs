@@ -390,7 +390,7 @@ fn on_group(
         if change.now.is_some_and(|group| group.upgrade.is_some()) {
             upgrades.notify_all();
         }
-        wake(&wakeups, &change, |group| (&group.version, &group.upgrade));
+        wake(&wakeups, &change, |group| (&group.version, &group.upgrade, &group.refresh));
     }
 }
 

@@ -38,11 +38,14 @@ pub struct WatchedGroup {
     pub version: (Option<String>, Option<i64>, bool),
     /// `status.upgrade` as JSON.
     pub upgrade: Option<String>,
+    /// Annotation `quorate.dev/refresh`.
+    pub refresh: Option<String>,
     pub too_new: Option<TooNew>,
 }
 
 impl WatchedGroup {
     pub fn new(object: DynamicObject) -> Self {
+        let refresh = object.annotations().get(resources::REFRESH).map(|it| format!("{it:.64}"));
         let mut object = stripped(object);
         if let Some(spec) = object.data.get_mut("spec") {
             size::shrink(spec, &mut object.metadata);
@@ -50,6 +53,7 @@ impl WatchedGroup {
         let meta = object.meta();
         let named = |pointer: &str| Some(object.data.pointer(pointer)?.as_str()?.to_owned());
         Self {
+            refresh,
             name: object.name_any(),
             replaces: ["/spec/stageOf/group", "/spec/stageOf/database"]
                 .into_iter()

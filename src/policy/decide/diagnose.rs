@@ -122,7 +122,33 @@ impl<'a> View<'a> {
             |name: &&ReplicaName| copy.is_none_or(|it| it.voters().any(|v| v == *name));
         let lasting = record.voters.difference(&record.changing_voters).filter(is_configured);
         let changing = voters.difference(&self.as_voters(lasting)).cloned().collect();
-        Quorum { voters, changing, commit_quorum: self.commit_quorum() }
+        let only_copy = self.only_copy(&voters).cloned();
+        Quorum { voters, changing, commit_quorum: self.commit_quorum(), only_copy }
+    }
+
+    /// The last primary, if it waits for its role, nobody was elected since, and the other voters
+    /// answer that they are no members. They can join only a primary, so they would never vote.
+    fn only_copy(&self, voters: &BTreeSet<ReplicaName>) -> Option<&'a ReplicaName> {
+        let primary = &self.record.last().primary;
+        let has_nothing = |name| self.facts(name).is_some_and(|facts| facts.group.is_none());
+        let is_alone = self.record.primary() == primary
+            && !self.record.bootstrapping
+            && !self.primary_serves()
+            && voters.iter().filter(|name| *name != primary).all(has_nothing);
+        is_alone.then_some(primary)
+    }
+
+    /// The replicas of the spec, and the leaving voters that the primary needs for a majority.
+    /// Without one, SQL Server cannot even remove them.
+    pub fn needed(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
+        let own = self.serving().filter(|own| {
+            let present = self.connected_to_primary().len() as u32 + 1;
+            present < quorum::majority(own.voters().count() as u32) || own.commit_pending
+        });
+        let voters = self.record.voters.clone();
+        let lacks_majority = own.is_some();
+        let replicas = self.observation.replicas.iter();
+        replicas.filter(move |(name, it)| it.wanted || lacks_majority && voters.contains(*name))
     }
 
     /// The lowest commit quorum that may be in force.

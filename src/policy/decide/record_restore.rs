@@ -4,15 +4,18 @@
 use super::{
     Election, Observation, Plan, Reason,
     bootstrap::silent,
-    diagnose::{View, list},
+    diagnose::{View, by_cause, list, utc},
     failover::opening,
+    later_commits,
     maintain::{fence, setup},
     observation::{MAX_EPOCH_JUMP, Probe, Replica},
+    reverted,
     timing::{
         BUSY_POLL_INTERVAL, CONTAINER_START_TIMEOUT, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL,
     },
 };
-use crate::model::{ReplicaName, quorum};
+use crate::model::{ReplicaName, Role, quorum};
+use std::time::Duration;
 
 /// The settled records on the instances that answer.
 fn stored(observation: &Observation) -> impl Iterator<Item = (&ReplicaName, &Election)> {
@@ -102,6 +105,9 @@ fn join(record: &mut Election, other: &Election) {
 /// takes a majority of its voters, whatever its commit quorum is, and of those in the spec.
 pub fn replace_missing(observation: &Observation) -> Option<Plan> {
     let settled = newest(stored(observation).map(|(_, it)| it))?;
+    if let Some(plan) = two_groups(observation) {
+        return Some(plan);
+    }
     // A clone stores its first record before the others join, so it does not know the voters.
     if let Some(silent) = silent(observation).filter(|_| settled.bootstrapping) {
         return Some(match setup::refused(observation) {
@@ -125,8 +131,16 @@ pub fn replace_missing(observation: &Observation) -> Option<Plan> {
     let answering = wanted.iter().filter(|name| observation.facts(name).is_some()).count() as u32;
     let lacking = quorum::need(wanted.len() as u32, 0).saturating_sub(answering);
     let need = need.max(voices + lacking);
+    let is_forced = later_commits::is_force_requested(observation, record.epoch);
+    if voices >= need
+        && !serves
+        && !is_forced
+        && let Some(plan) = wait_for_more(&View { observation, record: &record })
+    {
+        return Some(plan);
+    }
     if voices < need {
-        if !is_forced(observation, record.epoch) {
+        if !is_forced {
             return Some(too_few(observation, voices, need, record.epoch));
         }
         // Nothing but the request may lead to a promotion.
@@ -141,11 +155,50 @@ pub fn replace_missing(observation: &Observation) -> Option<Plan> {
     Some(Plan::new(Reason::RecordRestored, message).record(record).announce().recheck_now())
 }
 
-/// Whether a user accepts the loss of data for a group at this epoch.
-fn is_forced(observation: &Observation, epoch: u64) -> bool {
-    observation.request.as_ref().is_some_and(|request| {
-        request.forced && !request.expired && request.expected_epoch == Some(epoch)
-    })
+/// The plan for volumes of several groups. Their epochs cannot be compared, and the claims that an
+/// earlier group has left may be the majority.
+fn two_groups(observation: &Observation) -> Option<Plan> {
+    let ids = observation.members().filter_map(|(name, _, own)| Some((name, own.id.as_ref()?)));
+    let groups = by_cause(ids);
+    if groups.len() < 2 {
+        return None;
+    }
+    let in_words = groups.iter().map(|(names, id)| {
+        let records =
+            names.iter().filter_map(|name| observation.facts(name)?.stored.settled.as_ref());
+        let last = records.filter_map(|record| Some(record.progress.as_ref()?.at)).max();
+        let last = last.map(|at| format!(", last written at about {}", utc(at)));
+        format!("{} (group_id {id}{})", list(names).unwrap_or_default(), last.unwrap_or_default())
+    });
+    let message = format!(
+        "the status has no election record, and the volumes belong to different availability \
+         groups: {}. To fix: save what you need from the volumes that do not belong here, then \
+         delete their PVCs and pods",
+        Vec::from_iter(in_words).join(" and ")
+    );
+    Some(Plan::new(Reason::CloneIncomplete, message).recheck(STEADY_POLL_INTERVAL))
+}
+
+/// The plan for a group without a primary, while enough instances answer and something else may
+/// still know of a later state: a pod that is starting, a later version, or the store.
+fn wait_for_more(view: &View<'_>) -> Option<Plan> {
+    let observation = view.observation;
+    // Pods start at about the same time, however long that takes.
+    let has_just_started = observation.answers().any(|facts| {
+        Duration::from_millis(facts.server.uptime.unsigned_abs()) < CONTAINER_START_TIMEOUT
+    });
+    let starting = observation.wanted().filter(|(_, replica)| {
+        matches!(replica.probe, Probe::Silent { .. })
+            && (has_just_started || replica.silent_for < CONTAINER_START_TIMEOUT)
+    });
+    if let Some(starting) = list(starting.map(|(name, _)| name)) {
+        return Some(waiting_for(&starting));
+    }
+    // A replica that still has its role has not restarted, so the group was not restored.
+    if observation.members().any(|(.., own)| own.role != Role::Resolving) {
+        return None;
+    }
+    later_commits::hold(view, &reverted::newest_volumes(view), false)
 }
 
 fn too_few(observation: &Observation, voices: u32, need: u32, epoch: u64) -> Plan {

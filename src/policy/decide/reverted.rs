@@ -8,18 +8,17 @@
 use super::{
     Election, Observation, Plan, Reason, Step,
     diagnose::{View, follows, list},
+    later_commits,
     observation::{Facts, GroupFacts},
+    timing::LOG_INTERVAL,
+    twin,
 };
 use crate::model::{
     Mode, ReplicaName, Role, claim,
     election::{PrimaryProgress, SeenVolume},
     name::hash,
 };
-use std::{collections::BTreeSet, time::Duration};
-
-/// While only the log grows, the record changes this often. Each time costs two writes of the
-/// status.
-const LOG_INTERVAL: Duration = Duration::from_mins(5);
+use std::collections::BTreeSet;
 
 impl View<'_> {
     /// Whether a member has another claim than when it last followed a primary, or has lost a
@@ -151,7 +150,8 @@ pub fn foreign(observation: &Observation) -> Vec<&ReplicaName> {
 }
 
 /// Lets a group start that somebody has restored as a whole. All replicas answer, a majority of the
-/// voters has gone back, and no replica has anything newer.
+/// voters has gone back, and no other replica has anything newer. Only the newest volumes may be
+/// elected, and the group waits for a person if anything knows of later commits.
 pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     let observation = view.observation;
     let foreign = foreign(observation);
@@ -173,28 +173,60 @@ pub fn accept_restore(view: &View<'_>) -> Option<Plan> {
     if !doubtful.iter().all(|name| looks_restored(view, name, &restored)) {
         return None;
     }
+    // A forced failover names the volume that is to win.
+    if later_commits::is_forced(view) {
+        return None;
+    }
+    // The twin may know of later commits, too.
+    if twin::blocks_promotion(view).is_some() {
+        return None;
+    }
+    let candidates = if doubtful.is_empty() { newest_volumes(view) } else { doubtful.clone() };
+    let is_foreign = !foreign.is_empty() && observation.has_had_databases();
+    if let Some(plan) = later_commits::hold(view, &candidates, is_foreign) {
+        return Some(plan);
+    }
     let seen =
         observation.members().map(|(name, facts, _)| (name.clone(), view.volume(name, facts)));
     let mut record = Election {
         volumes: seen.collect(),
         group_id: view.primary().and_then(|own| own.id.clone()),
+        removed: Default::default(),
+        candidates: candidates.iter().copied().cloned().collect(),
         ..view.record.clone()
     };
-    if !doubtful.is_empty() {
-        record = with_candidates(record, view.record, &doubtful)?;
-    }
-    let restored = list(restored).unwrap_or_default();
-    let message = match list(doubtful) {
-        None => format!(
-            "the volumes of {restored} were replaced or restored, and no replica has a newer one; \
-             the group starts with what they hold, without any later commits"
-        ),
-        Some(candidates) => format!(
-            "the volumes of {restored} were replaced or restored; only {candidates} can become \
-             primary, with the same commits or later ones, and any others are lost"
-        ),
-    };
+    let last = record.last_mut();
+    last.followers.extend(doubtful.into_iter().filter(|name| **name != last.primary).cloned());
+    let message = format!(
+        "the volumes of {} were replaced or restored; the group starts with what the newest ones \
+         hold, so only {} can become primary",
+        list(restored).unwrap_or_default(),
+        list(candidates)?
+    );
     Some(Plan::new(Reason::VolumesRestored, message).record(record).announce().recheck_now())
+}
+
+/// Lets the older volumes of a restored group be elected once they have caught up with its primary.
+pub fn admit_candidates(view: &View<'_>, record: &mut Election) {
+    if record.candidates.is_empty() {
+        return;
+    }
+    let members = view.observation.members();
+    let current = members.filter(|(.., group)| view.has_caught_up(group)).map(|(name, ..)| name);
+    record.candidates.extend(current.chain([view.record.primary()]).cloned());
+    if record.voters.is_subset(&record.candidates) {
+        record.candidates.clear();
+    }
+}
+
+/// The synchronous voters that have stored the newest record among them.
+pub fn newest_volumes<'a>(view: &View<'a>) -> BTreeSet<&'a ReplicaName> {
+    let is_synchronous = |name: &&ReplicaName| {
+        view.member(name).is_some() && view.mode_of(name) == Mode::Synchronous
+    };
+    let voters = view.record.voters.iter().filter(is_synchronous);
+    let newest = voters.clone().map(|name| stored_record(view, name)).max();
+    voters.filter(|name| Some(stored_record(view, name)) == newest).collect()
 }
 
 /// Whether nothing tells a synchronous voter from the restored ones: it has their record and their
@@ -211,27 +243,9 @@ fn looks_restored(view: &View<'_>, name: &ReplicaName, restored: &[&ReplicaName]
         && others().flat_map(|other| other.databases.values()).all(|it| it.log_end().is_none())
 }
 
-/// Lets only these replicas be elected. The last primary is always a candidate, so unless it is one
-/// of them it goes on counting as gone back. `None`: an unsettled election has added a candidate.
-fn with_candidates(
-    mut record: Election,
-    before: &Election,
-    candidates: &BTreeSet<&ReplicaName>,
-) -> Option<Election> {
-    let primary = &before.last().primary;
-    if !candidates.contains(primary) {
-        record.volumes.remove(primary);
-        record.volumes.extend(before.volumes.get(primary).map(|it| (primary.clone(), it.clone())));
-    }
-    let followers = candidates.iter().filter(|name| **name != primary);
-    record.last_mut().followers = followers.map(|name| (*name).clone()).collect();
-    (before.primary() == primary).then_some(record)
-}
-
 /// Epoch and serial of the record that a replica has stored.
 fn stored_record(view: &View<'_>, name: &ReplicaName) -> Option<(u64, u64)> {
-    let record = view.facts(name)?.stored.settled.as_ref()?;
-    Some((record.epoch, record.serial))
+    view.facts(name)?.stored.settled.as_ref().map(Election::position)
 }
 
 /// Whether a replica may have commits that the restored ones lack. One that has been away since the

@@ -105,18 +105,21 @@ fn is_online(other: &OtherVersion) -> bool {
     matches!(other.state, VersionState::Online | VersionState::Reopened)
 }
 
-/// The message of a group that got the users only because it came first.
-fn conflict(observation: &Observation) -> Option<String> {
+/// The later version whose clients this group has got, only because it came first.
+pub fn later_with_data(observation: &Observation) -> Option<&OtherVersion> {
+    let is_later =
+        |it: &&OtherVersion| it.is_later && it.wants_name && it.has_name.is_none() && is_online(it);
+    let later = observation.other_versions.iter().find(is_later)?;
     let is_chosen = observation.recorded_role().is_some_and(|it| it.reopened);
-    let is_open = keeps_name(observation) && !is_chosen;
-    let later = observation.other_versions.iter().find(|it| {
-        is_open && it.is_later && it.wants_name && it.has_name.is_none() && is_online(it)
-    })?;
+    (keeps_name(observation) && !is_chosen).then_some(later)
+}
+
+fn conflict(observation: &Observation) -> Option<String> {
     Some(format!(
-        "clients write here, although AvailabilityGroup {0} is a later version with data. To fix: \
-         save what only this group has, and delete it, so that {0} gets them; or, if {0} was given \
-         up, delete that",
-        later.name
+        "this group has the clients, but refuses them, because AvailabilityGroup {0} is a later \
+         version with data. To fix: save what only this group has, and delete it, so that {0} gets \
+         them; or, if {0} was given up, delete that",
+        later_with_data(observation)?.name
     ))
 }
 

@@ -190,9 +190,14 @@ fn other_owners(observation: &Observation) -> Option<String> {
         .then(|| format!("deletionPolicy is Delete, and is being applied to {names}"))
 }
 
-fn left_over(observation: &Observation) -> Option<String> {
+/// The claims that no replica mounts.
+pub fn unused(observation: &Observation) -> impl Iterator<Item = &str> {
     let unused = claims(observation).filter(|it| it.replica.is_none() && !it.facts.is_terminating);
-    let names = list(unused.map(|it| it.name)).filter(|_| !observation.group.failover_only)?;
+    unused.map(|it| it.name)
+}
+
+fn left_over(observation: &Observation) -> Option<String> {
+    let names = list(unused(observation)).filter(|_| !observation.group.failover_only)?;
     Some(format!(
         "no replica of the spec uses these PVCs: {names}. To fix: delete them if their data is not \
          needed"

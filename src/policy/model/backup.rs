@@ -6,7 +6,7 @@
 //! The pod of a Job ends with a [`JobOutcome`] as its termination message. All three are JSON.
 
 use super::{
-    DatabaseName, GroupName, ReplicaName,
+    DatabaseName, GroupName, Lsn, ReplicaName,
     import::{CutoverMode, ImportStatus},
     line::{Inventory, Owner},
     schedule::Schedule,
@@ -199,6 +199,18 @@ pub enum PodTask {
     Transfer(TransferOrder),
     /// Restore these databases to a moment of the last day, and check them.
     Drill { databases: Vec<DatabaseName>, verify: Vec<Verification> },
+    /// Find backups that the group's volumes know nothing of. The outcome `NothingToRestore` says
+    /// that there are none.
+    Check(KnownBackups),
+}
+
+/// What a group's volumes remember of its backups.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct KnownBackups {
+    /// As in the record of a line.
+    pub life: String,
+    /// The databases of the group, each with the end of its last backup. `None`: it has had none.
+    pub ends: BTreeMap<DatabaseName, Option<Lsn>>,
 }
 
 /// Databases that are restored together.

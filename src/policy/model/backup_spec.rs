@@ -99,6 +99,7 @@ pub enum JobKind {
     Restore,
     Drill,
     Import,
+    Check,
 }
 
 /// A Job that should run.

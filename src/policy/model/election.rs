@@ -5,11 +5,14 @@
 //! group unreadable. Empty fields are left out: server-side apply would treat a map that has become
 //! empty as null.
 
-use super::{clone::Cloned, cutover::CutoverRecord, group_role::RoleRecord, twin::TwinRecord};
+use super::{
+    DatabaseName, Lsn, clone::Cloned, cutover::CutoverRecord, group_role::RoleRecord,
+    twin::TwinRecord,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The record of role changes. The operator relies on it to keep every acknowledged commit, so do
 /// not change it.
@@ -98,6 +101,17 @@ pub struct WrittenElection {
     pub awaited_tail: Option<String>,
     /// The role of the group as it was recorded last.
     pub role: Option<RoleRecord>,
+    /// Set from the restore of a whole group until all voters have caught up: those that have, and
+    /// those whose volumes were the newest. No other one may be elected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub candidates: Vec<String>,
+    /// The last restart of a primary that hung while no secondary could take over.
+    pub restarted: Option<PrimaryRestart>,
+    /// Set while the group is retired: what is known of commits since the switch.
+    pub retirement: Option<CommitsSinceSwitch>,
+    /// Replicas that the operator has removed. The primary has every commit of their copies.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub removed: BTreeMap<String, RemovedReplica>,
     /// Deprecated: `leftBehind` in format 1.
     pub apart: Option<BTreeMap<String, i64>>,
     /// Deprecated: `followers` in format 1, while there is a `previous`.
@@ -123,6 +137,41 @@ pub struct Process {
     pub ticks: Option<i64>,
     /// Hash of the certificate of its mirroring endpoint.
     pub certificate: Option<String>,
+}
+
+/// What a replica had when the operator removed it.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct RemovedReplica {
+    /// UID of its data PVC.
+    pub claim: String,
+    /// The ids that its databases had in the group.
+    #[serde(default)]
+    pub databases: Vec<String>,
+}
+
+/// The commits of a retired group since its users left.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct CommitsSinceSwitch {
+    /// Where the log of each database ended then.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, String>")]
+    pub since: BTreeMap<DatabaseName, Lsn>,
+    /// The databases to which a client has written since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub written: BTreeSet<DatabaseName>,
+    /// Whether reading began only later, because the upgrade was gone.
+    #[serde(default)]
+    pub late: bool,
+}
+
+/// A restart of the primary's pod.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct PrimaryRestart {
+    /// UID of the pod that is deleted.
+    pub pod: String,
+    /// The time, in Unix seconds.
+    pub at: i64,
 }
 
 /// The volume of a replica.

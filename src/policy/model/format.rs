@@ -26,7 +26,7 @@ pub struct TooNew(Format);
 
 impl Format {
     /// What this program writes.
-    pub const CURRENT: Self = Self { number: 5, needs: 2 };
+    pub const CURRENT: Self = Self { number: 6, needs: 2 };
     /// Formats 1 and 2 carry no number, and are known by what they hold.
     pub const FIRST: Self = Self { number: 1, needs: 1 };
     pub const SECOND: Self = Self { number: 2, needs: 2 };

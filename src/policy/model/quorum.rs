@@ -42,6 +42,9 @@ pub struct Quorum {
     /// Those of them that may also be none.
     pub changing: BTreeSet<ReplicaName>,
     pub commit_quorum: u32,
+    /// The last primary, if every other voter answers that it has no copy. No quorum could tell
+    /// more than the answer of this replica.
+    pub only_copy: Option<ReplicaName>,
 }
 
 impl Quorum {
@@ -54,6 +57,9 @@ impl Quorum {
         let answers = answers.into_iter().filter(|name| self.voters.contains(*name));
         let (changing, lasting): (Vec<_>, Vec<_>) =
             answers.partition(|name| self.changing.contains(*name));
+        if self.only_copy.as_ref().is_some_and(|only| lasting.contains(&only)) {
+            return 0;
+        }
         let smallest = self.voters.difference(&self.changing).count();
         let silent = self.voters.len() - smallest - changing.len();
         let lacks = |answering: usize, silent: usize| {
@@ -97,7 +103,12 @@ mod tests {
             ("01", "", 1, "17", 0),
             ("01", "1", 1, "1", 1),
         ] {
-            let quorum = Quorum { voters: names(voters), changing: names(changing), commit_quorum };
+            let quorum = Quorum {
+                voters: names(voters),
+                changing: names(changing),
+                commit_quorum,
+                only_copy: None,
+            };
             assert_eq!(quorum.lacks(&names(answers)), lacks, "{quorum:?} {answers}");
         }
     }

@@ -7,6 +7,28 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
+/// What would be lost with the volumes of a retired group. Empty: nothing.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub struct OnlyCopies {
+    /// Data that only this group has, a sentence for each finding.
+    #[serde(default)]
+    pub found: Vec<String>,
+    /// What could not be looked at, a sentence for each cause.
+    #[serde(default)]
+    pub unknown: Vec<String>,
+}
+
+impl OnlyCopies {
+    /// The note on the claims of a group that has nothing of its own.
+    pub const NOTHING: &str = "nothing";
+
+    /// All sentences, or [`Self::NOTHING`].
+    pub fn to_note(&self) -> String {
+        let all = [self.found.as_slice(), &self.unknown].concat();
+        if all.is_empty() { Self::NOTHING.into() } else { all.join("; ") }
+    }
+}
+
 /// The state of one replica.
 #[skip_serializing_none]
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -11,6 +11,7 @@ pub mod barrier;
 pub mod header;
 pub mod printed;
 pub mod probe;
+pub mod remembered;
 pub mod reports;
 pub mod restore;
 pub mod take;

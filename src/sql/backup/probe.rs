@@ -3,7 +3,7 @@
 use crate::{
     decide::backup::{
         due::{BackupHistory, Pressure, Primary},
-        receipt::{EPOCHS_PER_ERA, LIFE_ID_DIGITS, short},
+        receipt::{EPOCHS_PER_ERA, life, short},
     },
     model::{DatabaseName, GroupName, Lsn, group_role::RoleRecord, version},
     sql::{
@@ -52,12 +52,7 @@ pub fn read_primary(answer: &Answer) -> Result<Option<Primary>, String> {
         .and_then(|settled| settled.forced.map(|_| settled.epoch))
         .or((first > 0).then_some(0));
     Ok(Some(Primary {
-        life: row
-            .word("group_id")?
-            .chars()
-            .filter(char::is_ascii_hexdigit)
-            .take(LIFE_ID_DIGITS)
-            .collect(),
+        life: life(&row.word("group_id")?),
         epoch: first.saturating_add(row.amount("epoch")?),
         forced: forced.map(|epoch| first.saturating_add(epoch)),
         now: row.timestamp("utc_now")?,

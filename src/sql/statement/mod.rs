@@ -176,6 +176,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::DeletePod(_)
         | Step::MigratePod(_)
         | Step::SetOwners
+        | Step::NoteOnlyCopies { .. }
         | Step::CheckImage(_)
         | Step::CheckPlacement(_)
         | Step::SetUpgrade(_)

@@ -95,6 +95,7 @@ impl World {
         let up = nodes.filter(|(_, node)| node.up);
         Participant {
             role: None,
+            only_copies: None,
             name: GroupName::new(SIDES[side]).unwrap(),
             namespace: "shop".into(),
             uid: format!("uid of {}", SIDES[side]),

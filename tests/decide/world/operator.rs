@@ -90,6 +90,9 @@ impl World {
             });
         let mut observation = Observation {
             spec_error: None,
+            unready: None,
+            late_commits: None,
+            refresh: None,
             long_transaction: None,
             pages: BTreeMap::new(),
             progress: Default::default(),

@@ -65,6 +65,43 @@ pub struct Connection {
 }
 
 impl Connection {
+    /// As an application connects that has nothing but the `value`s of a connection Secret.
+    pub(super) fn with_secret(
+        host: &SqlHost,
+        net: &standin::sim::SimNet,
+        value: impl Fn(&'static str) -> Option<String>,
+    ) -> Option<Self> {
+        let led_to: Arc<Mutex<String>> = Arc::default();
+        let way = Arc::new(Way {
+            net: net.host("application"),
+            host: host.clone(),
+            led_to: led_to.clone(),
+            process: Mutex::default(),
+        });
+        let target = Target {
+            key: "application".into(),
+            host: value("host")?,
+            address: None,
+            port: crate::world::sql_host::PORT,
+            authorities: value("ca.crt")?.into_bytes().into(),
+            login: value("username")?,
+            password: Secret::new(value("password")?),
+            database: Some(value("database")?),
+            program: "client",
+            kept: false,
+        };
+        let servers = Mutex::new(Arc::new(Servers::new(way.clone())));
+        Some(Self {
+            servers,
+            way,
+            target,
+            led_to,
+            host: host.clone(),
+            patience: PATIENCE,
+            fickle: false,
+        })
+    }
+
     /// Connects to `master`, for tests in which the database cannot be opened.
     pub fn in_master(mut self) -> Self {
         self.target.database = None;

@@ -10,6 +10,7 @@
 //! | [`health`] | reads the status as Flux and Argo CD do |
 //! | [`ledger`] | records who acknowledged what, and checks the rules for it |
 //! | [`oracle`] | checks where jobs run, which logins exist, and that no status hides a risk |
+//! | [`readiness`] | connects with each connection Secret whenever a group turns Ready |
 //! | [`ends`] | checks the end of a story: Ready, at rest, tables that match the ledger |
 //! | [`pods`] | replaces pods, also while their processes go on |
 //! | [`snapshots`] | takes snapshots, and brings volumes, statuses, namespaces and etcd back |
@@ -27,6 +28,7 @@ pub mod log;
 pub mod operator;
 pub mod oracle;
 pub mod pods;
+mod readiness;
 mod shared;
 pub mod snapshots;
 pub mod upgrade;
@@ -201,6 +203,7 @@ impl Stage {
             Faults::new(switches),
             seed,
         );
+        tokio::spawn(readiness::watch(host.clone(), net.clone()));
         let containers = Containers::new(host.clone(), net.clone());
         let cluster = Cluster::start(&plane, Arc::new(containers.clone()));
         let ledger = Ledger::new(plane.clock, plane.history.clone());

@@ -84,6 +84,30 @@ impl Stage {
         self.ledger.rewind(&snapshot.ledger);
     }
 
+    /// Does what the status of a group that has gone back says, to start without the later commits.
+    pub async fn gives_up_later_commits(&self) {
+        let order = |stage: &Self| {
+            let message = stage.message("Ready");
+            let (_, rest) = message.split_once("set spec.serverObjects.reinstate to ")?;
+            let number = rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<i64>().ok();
+            number.filter(|_| stage.condition("Ready").is_some_and(|it| it.1 == "LaterCommits"))
+        };
+        self.until("it asks for an order", seconds(240), |stage| order(stage).is_some()).await;
+        let order = order(self);
+        self.change(|spec| spec["serverObjects"]["reinstate"] = order.into());
+    }
+
+    /// The same if the group asks for that, instead of getting a primary by itself.
+    pub async fn starts_from_its_snapshot(&self) {
+        self.pass(seconds(10)).await;
+        let asks = |stage: &Self| stage.condition("Ready").is_some_and(|it| it.1 == "LaterCommits");
+        let is_decided = |stage: &Self| asks(stage) || !stage.primary().is_empty();
+        self.until("a primary, or a question", seconds(600), is_decided).await;
+        if asks(self) {
+            self.gives_up_later_commits().await;
+        }
+    }
+
     /// Restores etcd and no volume. The operator restarts, as all controllers have to.
     pub async fn restore_etcd(&self, snapshot: &Snapshot, operator: &str) {
         self.plane.history.note("fault", "etcd comes from a snapshot");

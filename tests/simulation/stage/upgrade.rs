@@ -149,7 +149,7 @@ impl Stage {
     pub async fn printed(&self, wanted: UpgradeArguments) -> (String, [Value; 2]) {
         let person =
             KubeSession { client: self.plane.api.client("person"), namespace: "shop".into() };
-        let text = print_upgrade(person, wanted).await.unwrap();
+        let text = print_upgrade(person, wanted).await.unwrap().to_string();
         let manifests = serde_saphyr::from_multiple::<Value>(&text).unwrap();
         (text, manifests.try_into().unwrap())
     }

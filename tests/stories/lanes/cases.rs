@@ -85,7 +85,7 @@ pub const NOT_PLAYED: [(&[&str], &str); 7] = [
         "the group is about to stop, or is a stage without backups",
     ),
     (
-        &["Cutover", "Twin", "Link", "SetUpgrade", "SetStageFence"],
+        &["Cutover", "Twin", "Link", "SetUpgrade", "SetStageFence", "NoteOnlyCopies"],
         "they need an import, a twin or an upgrade, which pause backups or changes of replicas",
     ),
     (

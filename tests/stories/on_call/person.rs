@@ -99,6 +99,7 @@ pub struct Person<'a> {
     is_in_a_hurry: bool,
     /// Whether a remedy that was followed has named a loss.
     pub has_accepted_loss: bool,
+    has_waited: bool,
 }
 
 pub fn session(stage: &Stage) -> KubeSession {
@@ -107,7 +108,7 @@ pub fn session(stage: &Stage) -> KubeSession {
 
 impl<'a> Person<'a> {
     pub fn new(stage: &'a Stage, is_in_a_hurry: bool) -> Self {
-        Self { stage, is_in_a_hurry, has_accepted_loss: false }
+        Self { stage, is_in_a_hurry, has_accepted_loss: false, has_waited: false }
     }
 
     pub async fn follows(&mut self, screen: &Screen) {
@@ -120,6 +121,10 @@ impl<'a> Person<'a> {
         self.has_accepted_loss |= sentence.contains("lose any") || sentence.contains("discards");
         let done = match command {
             Some(command) => self.types(command).await,
+            None if sentence.contains("if it persists") && !self.has_waited => {
+                self.has_waited = true;
+                Ok(())
+            }
             None => self.does(sentence),
         };
         self.stage.check(done.is_ok(), &format!("{sentence} {command:?}: {done:?}"));

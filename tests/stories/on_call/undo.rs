@@ -29,7 +29,7 @@ async fn restored(stage: &Stage, into: &str, at: jiff::Timestamp) -> String {
     };
     let told = tokio::time::timeout(seconds(40), restore(session(stage), wanted)).await;
     stage.check(matches!(told, Ok(Ok(_))), &format!("{told:?}"));
-    told.unwrap().unwrap()
+    told.unwrap().unwrap().to_string()
 }
 
 #[tokio::test(start_paused = true)]

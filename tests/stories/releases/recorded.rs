@@ -198,7 +198,7 @@ fn pods_of_format_1_restart_for_a_spec_that_changes_before_or_after_the_update()
 
 #[test]
 fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
-    budget(260_000);
+    budget(325_000);
     let cases =
         [("approved", json!(["Switch"]), "Succeeded"), ("abort", json!(true), "RolledBack")];
     for release in Release::ALL {
@@ -221,7 +221,7 @@ fn an_upgrade_of_each_release_goes_on_or_back_from_behind_its_fence() {
 
 #[test]
 fn an_upgrade_of_each_release_ends_on_one_side_from_any_step() {
-    budget(320_000);
+    budget(400_000);
     for (first, release) in Release::ALL.into_iter().enumerate() {
         let steps = scenes::STEPS.into_iter().enumerate();
         for (_, step) in steps.filter(|(case, _)| plays(*case, first % 3)) {
@@ -286,7 +286,7 @@ async fn a_group_that_was_retired_after_going_back_admits_no_reader_without_a_pr
 
 #[test]
 fn an_election_that_each_release_has_begun_is_ended() {
-    budget(190_000);
+    budget(240_000);
     for (first, release) in Release::ALL.into_iter().enumerate() {
         let elections = scenes::ELECTIONS.into_iter().enumerate();
         for (_, (kind, state)) in elections.filter(|(case, _)| plays(*case, first % 3)) {

@@ -166,7 +166,7 @@ impl Shop {
             PodTask::Restore(_) | PodTask::Import(_) | PodTask::Transfer(_) => {
                 ("quorate_admin", &MEMBERS)
             }
-            PodTask::Drill { .. } => ("sa", &[SPARE]),
+            PodTask::Check(_) | PodTask::Drill { .. } => ("sa", &[SPARE]),
         };
         let host = if self.provider.is_s3() { Bucket::ENDPOINT } else { Azurite::ENDPOINT };
         let [endpoint, bucket, region, path, secret] =

@@ -360,7 +360,7 @@ async fn a_follower_keeps_its_rows_when_its_leader_goes_back_to_a_snapshot_and_w
     let rows = regions.rows_on(west, &west.primary()).await;
     regions.cut_link();
     east.put_back(&snapshot);
-    east.pass(seconds(10)).await;
+    east.starts_from_its_snapshot().await;
     regions.until("it serves", 400, || east.is_ready()).await;
     let person = east.connection("person-orders-east", &direct(&east.primary()));
     let more = "CREATE TABLE dbo.more (i int); DECLARE @i int = 0; WHILE @i < 200 BEGIN INSERT \

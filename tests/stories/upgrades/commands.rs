@@ -54,7 +54,11 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
     says(&stage, &upgrade, "add Start").await;
     shows(&stage, "orders", &["Your turn kubectl quorate approve orders Start -n shop"]).await;
     shows(&stage, "orders-v2", &["orders-v2 is a stage", "CANNOT WRITE"]).await;
-    let early = retire(person(&stage), "orders-v2", true).await.unwrap_err();
+    let early = retire(person(&stage), "orders-v2", true, |_: &str, _: &str| {
+        Err("no prompt is expected".into())
+    })
+    .await
+    .unwrap_err();
     assert!(early.starts_with("orders is still needed"), "{early}");
 
     approve(person(&stage), "orders", Approval::Start).await.unwrap();
@@ -79,11 +83,19 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
     let stopped =
         json!({ "replicas": 0, "selector": { "matchLabels": labels }, "template": template });
     stage.with(("apps/v1", "Deployment"), ("shop", "report"), ("spec", stopped));
-    let listed = retire(person(&stage), "orders-v2", false).await.unwrap();
+    let listed = retire(person(&stage), "orders-v2", false, |_: &str, _: &str| {
+        Err("no prompt is expected".into())
+    })
+    .await
+    .unwrap();
     assert!(listed.contains("PersistentVolumeClaim data-orders-0\n"), "{listed}");
     assert!(listed.contains("ConfigMap orders-ca stays: Deployment report"), "{listed}");
     assert_eq!(stage.of_group("pods", "orders").len(), 3);
-    retire(person(&stage), "orders-v2", true).await.unwrap();
+    retire(person(&stage), "orders-v2", true, |_: &str, _: &str| {
+        Err("no prompt is expected".into())
+    })
+    .await
+    .unwrap();
     let is_gone = |stage: &Stage| {
         let kinds = ["pods", "persistentvolumeclaims", "secrets", "services"];
         kinds.iter().all(|kind| stage.of_group(kind, "orders").is_empty())

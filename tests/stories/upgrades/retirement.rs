@@ -58,7 +58,10 @@ async fn an_upgrade_does_not_go_back_once_a_later_one_has_moved_its_users() {
     comes_to(&stage, &manifests[1], "Succeeded").await;
     stage.until("Ready", seconds(60), |stage| stage.is_whole("orders-v3")).await;
     let person = KubeSession { client: stage.plane.api.client("person"), namespace: "shop".into() };
-    let listed = retire(person, "orders-v3", false).await.unwrap();
+    let listed =
+        retire(person, "orders-v3", false, |_: &str, _: &str| Err("no prompt is expected".into()))
+            .await
+            .unwrap();
     assert!(listed.starts_with("Left of orders:"), "{listed}");
 
     printed::prune(&stage, &manifests[1]).await;

@@ -81,7 +81,7 @@ impl Year<'_> {
         }
         self.stage.put_back(self.snapshot.as_ref().unwrap());
         self.stage.apply();
-        self.stage.pass(seconds(10)).await;
+        Box::pin(self.stage.starts_from_its_snapshot()).await;
     }
 
     pub(super) async fn namespace_goes_back(&mut self) {
@@ -89,7 +89,7 @@ impl Year<'_> {
         self.stage.delete_namespace().await;
         let including = self.including();
         self.stage.restore_namespace(self.snapshot.as_ref().unwrap(), including);
-        self.stage.pass(seconds(10)).await;
+        Box::pin(self.stage.starts_from_its_snapshot()).await;
     }
 
     /// A clone comes from a snapshot in the middle of writes, or from the same manifest and the

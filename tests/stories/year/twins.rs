@@ -96,7 +96,10 @@ impl<'a> Year<'a> {
         let dropped = follower.events("CopyDropped").len();
         self.stage.put_back(self.snapshot.as_ref().unwrap());
         self.stage.ledger.rewind(&ledger);
-        let says_so = || has(follower, "TwinFollows", "False", "FollowerAhead");
+        let says_so = || {
+            has(follower, "TwinFollows", "False", "FollowerAhead")
+                || has(self.stage, "Ready", "False", "LaterCommits")
+        };
         self.twins.unwrap().until("the follower keeps its copies", 600, says_so).await;
         follower.check(
             follower.events("CopyDropped").len() <= dropped,

@@ -189,6 +189,16 @@ impl Rollout {
         if observation.update.unusable_secrets.is_some() {
             return;
         }
+        // The spec was reverted, and a replica with the newer version has taken over all the same.
+        if let Some(image) = template::image_beyond_spec(observation) {
+            if self.settled_pods().is_none_or(|former| former.image != *image) {
+                let mut settled = self.settled.as_deref().unwrap_or(&observation.group).clone();
+                settled.pods.image.clone_from(image);
+                self.settled = Some(Arc::new(settled));
+                self.unsaved = Some(Tries::first());
+            }
+            return;
+        }
         let same = self.settled_pods() == Some(&observation.group.pods);
         let is_calm = !observation.update.in_order_for.is_zero();
         let is_done = is_calm && !observation.replicas.values().any(|replica| replica.pod.outdated);

@@ -25,15 +25,16 @@ use crate::{
         maintain::{removed::id_of_copies, session_timeout},
         managed::spec_login,
         observation::Probe,
+        only_copies::{self, Search},
         report::{Report, blocks_writes},
     },
     model::{
-        DatabaseName,
+        DatabaseName, ReplicaName,
         condition::ConditionType,
         diagnosis::Diagnosis,
         format::Format,
         hibernation::HibernationPhase,
-        status::{DatabaseStatus, time},
+        status::{DatabaseStatus, ReplicaStatus, time},
     },
 };
 use jiff::Timestamp;
@@ -113,7 +114,19 @@ pub fn status(
         .map(|error| Warning { reason: Reason::InvalidSpec.to_string(), message: error.into() });
     let kept = if observation.group.failover_only { before } else { None };
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
+    let finding = only_copies::of(observation);
+    let is_fresh = !matches!(finding, Search::NotRead) || observation.is_stopped();
+    let is_fresh = is_fresh && !observation.replicas.values().any(|it| it.probe_is_outdated);
     AvailabilityGroupStatus {
+        only_copies: match finding {
+            Search::NotRetired => None,
+            Search::NotRead => before.and_then(|status| status.only_copies.clone()),
+            Search::Read(copies) => Some(copies),
+        },
+        refreshed: match is_fresh {
+            true => observation.refresh.clone(),
+            false => before.and_then(|status| status.refreshed.clone()),
+        },
         observed_generation: Some(generation),
         format: before.and_then(|status| status.format).max(Some(Format::CURRENT)),
         failover: Some(failover_word(report)),
@@ -126,7 +139,7 @@ pub fn status(
         connected: Some(format!("{connected}/{}", observation.group.replicas.len())),
         sequence_number: report.sequence_number.clone(),
         version: report.version.clone(),
-        replicas: report.replicas.clone(),
+        replicas: replicas(observation, report, before),
         databases: databases(observation, report, before),
         progress: decide::progress::status(observation),
         logins: logins(observation),
@@ -211,6 +224,21 @@ fn failover_word(report: &Report) -> String {
             |ready| if ready.status == Some(true) { "Ready" } else { ready.reason.as_str() },
         )
         .into()
+}
+
+/// `status.replicas`. A replica that does not answer still has the databases that it had last.
+fn replicas(observation: &Observation, report: &Report, before: Before<'_>) -> Vec<ReplicaStatus> {
+    let mut lines = report.replicas.clone();
+    for line in &mut lines {
+        let name = ReplicaName::new(&line.name).ok();
+        if name.is_some_and(|name| observation.facts(&name).is_none()) {
+            let old = before.iter().flat_map(|it| &it.replicas).filter(|it| it.name == line.name);
+            line.unreplicated.extend(old.flat_map(|it| it.unreplicated.clone()));
+            line.unreplicated.sort();
+            line.unreplicated.dedup();
+        }
+    }
+    lines
 }
 
 /// Builds `status.databases`: the databases in the spec, and all others that were ever in the

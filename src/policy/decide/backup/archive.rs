@@ -104,6 +104,12 @@ impl Archive {
         Some((folder.path.clone(), folder.chain.after(redo)?))
     }
 
+    /// Where the last backup of the database that lives now ends.
+    pub fn end(&self, database: &DatabaseName) -> Option<Lsn> {
+        let chain = &self.current(database)?.chain;
+        chain.last_log().into_iter().chain(chain.data()).map(|receipt| receipt.last).max()
+    }
+
     /// Whether the database that lives now has a log backup.
     pub fn has_log(&self, database: &DatabaseName) -> bool {
         self.current(database).is_some_and(|folder| folder.chain.last_log().is_some())

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | operator | `requests`, [`drill`], [`restore`], `jobs` | Which Jobs should run? |
 //! | operator | [`import`], [`cutover`] | How do restored copies become a new group's databases? |
+//! | operator | [`later_backups`] | Does the store know of more than restored volumes do? |
 //! | operator | [`recoverable`] | What do the pods' reports mean for the status? |
 //! | backup pod | [`due`], [`retire`] | Which backup is due, and which may be deleted? |
 //! | backup pod | [`coverage`] | How far back can a database be restored? |
@@ -19,6 +20,7 @@ pub mod drill;
 pub mod due;
 pub mod import;
 mod jobs;
+pub mod later_backups;
 pub mod lines;
 mod log_for_restore;
 mod pending;
@@ -48,6 +50,7 @@ pub fn jobs(view: &View<'_>, condition: super::Reason) -> Addition {
     let mut steps = Vec::from_iter(job_step(observation));
     steps.extend(requests::review(observation));
     steps.extend(jobs::step(observation, JobKind::Drill, drill::job(observation)));
+    steps.extend(jobs::step(observation, JobKind::Check, None));
     steps.extend(restore::steps(observation));
     let finding = match restore::state(observation) {
         Some((reason, _)) if reason == condition => None,

@@ -22,6 +22,12 @@ pub const MAX_STRIPES: u32 = 64;
 const KINDS: [(BackupKind, &str); 3] =
     [(BackupKind::Full, "full"), (BackupKind::Differential, "diff"), (BackupKind::Log, "log")];
 
+/// The name of the life of a group with this `group_id`.
+pub fn life(group_id: &str) -> String {
+    let digits = group_id.chars().filter(char::is_ascii_hexdigit).take(LIFE_ID_DIGITS);
+    digits.map(|digit| digit.to_ascii_lowercase()).collect()
+}
+
 /// Eight digits that stand for a GUID or a name, in whatever case it is written.
 pub fn short(text: &str) -> String {
     hash(&text.to_lowercase()).split_off(8)

@@ -97,7 +97,7 @@ fn first_of<'a>(view: &View<'_>, names: impl Iterator<Item = &'a ReplicaName>) -
 /// Voters come first.
 fn for_any_replica(view: &View<'_>) -> Vec<Remedy> {
     let of = |votes: bool| {
-        let names = view.observation.wanted().filter(|(_, it)| it.mode.votes() == votes);
+        let names = view.needed().filter(|(_, it)| it.mode.votes() == votes);
         first_of(view, names.map(|(name, _)| name))
     };
     let of_voters = of(true);

@@ -20,11 +20,13 @@ use crate::model::{
 
 /// `reason` and `message` say why the group is not ready, as the rules have found it.
 pub fn of(view: &View<'_>, reason: Reason, message: &str, available: &Condition) -> Diagnosis {
-    let can_write = can_write(view, available);
+    // The primary takes writes, but a client may not get in yet.
+    let is_in_doubt = [Reason::NotRead, Reason::LoginMissing].contains(&reason);
+    let can_write = can_write(view, available).filter(|can| !(*can && is_in_doubt));
     let outage = is_outage(view, available);
     let mut diagnosis = Diagnosis {
         can_write,
-        can_read: can_read(view, available, can_write),
+        can_read: can_read(view, available, can_write).filter(|can| !(*can && is_in_doubt)),
         outage,
         ..Diagnosis::of_message(message)
     };

@@ -15,7 +15,10 @@ use crate::model::{
     ReplicaName, SequenceNumber,
     clone::Cloned,
     cutover::CutoverRecord,
-    election::{Forced, PrimaryProgress, Process, SeenVolume, Times, WrittenElection},
+    election::{
+        CommitsSinceSwitch, Forced, PrimaryProgress, PrimaryRestart, Process, RemovedReplica,
+        SeenVolume, Times, WrittenElection,
+    },
     group_role::RoleRecord,
     twin::TwinRecord,
 };
@@ -71,6 +74,16 @@ pub struct Election {
     pub awaited_tail: Option<String>,
     /// `None`: the group is new, or an earlier format has written the record.
     pub role: Option<RoleRecord>,
+    /// The replicas with the newest volumes of a restored group, and those that have caught up. Empty:
+    /// the usual rules alone say who may be elected.
+    pub candidates: BTreeSet<ReplicaName>,
+    /// The last restart of a primary that hung while no secondary could take over.
+    pub restarted: Option<PrimaryRestart>,
+    /// What is known of the commits of a retired group since its users left.
+    pub retirement: Option<CommitsSinceSwitch>,
+    /// The replicas that the operator has removed, each with what it had. Whatever
+    /// loses commits clears this, because their copies may then have more than the primary.
+    pub removed: BTreeMap<ReplicaName, RemovedReplica>,
 }
 
 /// How far an election has got.
@@ -181,6 +194,10 @@ impl Election {
             cutover: None,
             awaited_tail: None,
             role: None,
+            candidates: BTreeSet::new(),
+            restarted: None,
+            retirement: None,
+            removed: BTreeMap::new(),
         }
     }
 
@@ -284,8 +301,8 @@ impl Election {
         let cause = Cause { from: Some(self.primary().clone()), ..Cause::default() };
         let phase = Phase::Settled(leadership);
         let before = self.with_former_primary();
-        Self { epoch, phase, cause, refused: BTreeMap::new(), bootstrapping: false, ..before }
-            .untimed()
+        let before = Self { refused: BTreeMap::new(), candidates: BTreeSet::new(), ..before };
+        Self { epoch, phase, cause, bootstrapping: false, ..before }.untimed()
     }
 
     /// Raises the epoch of a record that is older than the instances. Its primary counts as
@@ -360,6 +377,16 @@ impl Election {
             twin,
             phase: Phase::Settled(Leadership { primary, process, followers }),
             refused: BTreeMap::new(),
+            candidates: if self.cause.forced.is_some() {
+                BTreeSet::new()
+            } else {
+                self.candidates.clone()
+            },
+            removed: if self.cause.forced.is_some() {
+                BTreeMap::new()
+            } else {
+                self.removed.clone()
+            },
             bootstrapping: false,
             ..self.clone()
         }

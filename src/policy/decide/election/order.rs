@@ -20,6 +20,11 @@ impl Election {
         self.serial == other.serial && without_positions(self) == without_positions(other)
     }
 
+    /// Epoch and serial. A volume that has stored a higher pair was written to later.
+    pub fn position(&self) -> (u64, u64) {
+        (self.epoch, self.serial)
+    }
+
     /// Whether this record was written after the other one. An earlier format drops the serial when
     /// it writes a record, so a missing one says nothing.
     pub fn is_newer_than(&self, other: &Self) -> bool {

@@ -61,6 +61,10 @@ impl From<Election> for WrittenElection {
             cutover: election.cutover,
             role: election.role,
             awaited_tail: election.awaited_tail,
+            candidates: election.candidates.into_iter().map(text).collect(),
+            restarted: election.restarted,
+            retirement: election.retirement,
+            removed: election.removed.into_iter().map(|(who, claim)| (text(who), claim)).collect(),
             ..Self::default()
         }
     }
@@ -186,6 +190,14 @@ impl TryFrom<WrittenElection> for Election {
             cutover: wire.cutover,
             role: wire.role,
             awaited_tail: wire.awaited_tail,
+            candidates: wire.candidates.into_iter().map(name).collect::<Result<_, _>>()?,
+            restarted: wire.restarted,
+            retirement: wire.retirement,
+            removed: wire
+                .removed
+                .into_iter()
+                .map(|(who, claim)| Ok((name(who)?, claim)))
+                .collect::<Result<_, Wrong>>()?,
         })
     }
 }

@@ -6,7 +6,7 @@ use super::{
     gate::{self, Evidence, Preferences, Verdict},
     opening::{blocked, elect_again},
     unhealthy,
-    voters::{Counted, counted, elect, evidence, follows_deposed, to_count},
+    voters::{Counted, all_answers, counted, elect, evidence, follows_deposed, to_count},
 };
 use crate::{
     decide::{
@@ -20,7 +20,7 @@ use crate::{
             VOTER_TIMEOUT,
         },
     },
-    model::{ReplicaName, Role},
+    model::{Mode, ReplicaName, Role},
 };
 
 /// Decides while an election is open.
@@ -98,6 +98,9 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary) -> Plan {
     }
     let (record, verdict) = judge(view, &evidence);
     match verdict {
+        Verdict::Elect { candidate, .. } if awaits_newer_voter(view, &candidate, &evidence) => {
+            ask(asked)
+        }
         Verdict::Elect { candidate, number } => elect(view, &record, candidate, number),
         // A voter that is not counted yet may have the number that is missing.
         Verdict::Refuse { .. } if !asked.is_empty() => ask(asked),
@@ -117,6 +120,19 @@ fn is_enough(view: &View<'_>, evidence: &Evidence) -> bool {
         true => evidence.quorum.is_met_by(counted.filter(is_itself)),
         false => evidence.quorum.is_met_by(counted),
     }
+}
+
+/// Whether a voter that answers, and is not counted yet, may have more than a candidate that has
+/// restarted. The usual time for counting does not end that wait.
+fn awaits_newer_voter(view: &View<'_>, candidate: &ReplicaName, counted: &Evidence) -> bool {
+    let Some(own) = counted.answers.get(candidate) else { return false };
+    let all = all_answers(view).answers;
+    let uncounted = all.iter().filter(|(name, vote)| {
+        !counted.answers.contains_key(*name)
+            && vote.mode == Mode::Synchronous
+            && vote.number >= own.number
+    });
+    gate::may_lack_log(view.record, own, &Vec::from_iter(uncounted))
 }
 
 /// Whether a planned switchover waits for its target, which may only be busy. Clients wait a little

@@ -141,6 +141,13 @@ fn silent(view: &View<'_>, leadership: &Leadership) -> Plan {
     let since = replica.and_then(|replica| replica.silent_since).map(utc);
     let since = since.map_or_else(String::new, |since| format!(" since {since}"));
     let at_rest = view.is_at_rest(leadership);
+    if !at_rest && let Some(plan) = unhealthy::restart_hung(view) {
+        return plan;
+    }
+    // Neither a missing voter nor the network is the cause if the only one hangs.
+    if let Some((reason, message)) = unhealthy::problem(view).filter(|_| view.voters() == 1) {
+        return housekeeping::waiting(view, reason, message);
+    }
     // Voters may still report a connection to a partner whose process has already ended.
     if let Some(witness) = view.witness().filter(|_| !at_rest) {
         if let Some((reason, message)) = unhealthy::problem(view) {

@@ -10,7 +10,8 @@
 //!    missed a settled election is not compared if the others are a quorum.
 //! 4. SQL Server checks in that replica's own copy whether its databases were synchronized.
 //! 5. A replica that has restarted may have done so from a snapshot, whose copy says the same. It
-//!    is not promoted while another one may have more log.
+//!    is not promoted while another one may have more log, or has stored a newer record.
+//! 6. Nor is such a secondary promoted on its own word, while a silent voter may know better.
 
 use crate::{
     decide::{Election, Reason, diagnose::list, pages::PageDamage},
@@ -25,6 +26,8 @@ pub struct Vote {
     pub number: SequenceNumber,
     /// The epoch of the last settled election that the replica has stored. `None`: it has none.
     pub settled_epoch: Option<u64>,
+    /// The serial of that record.
+    pub settled_serial: u64,
     /// Whether the replica's own copy marks every database as ready for failover, it fails no
     /// health check, and its pod is not being deleted.
     pub ready: bool,
@@ -62,6 +65,11 @@ impl Vote {
         other.log.iter().any(|(name, end)| self.log.get(name).is_some_and(|own| own < end))
     }
 
+    /// Whether the other volume was written to at a later time.
+    fn has_older_record(&self, other: &Self) -> bool {
+        (self.settled_epoch, self.settled_serial) < (other.settled_epoch, other.settled_serial)
+    }
+
     /// Whether the end of a log is known there, and not here.
     fn knows_less(&self, other: &Self) -> bool {
         other.log.keys().any(|name| !self.log.contains_key(name))
@@ -75,6 +83,8 @@ pub struct Evidence {
     pub quorum: Quorum,
     /// The answers of the voters that were counted.
     pub answers: BTreeMap<ReplicaName, Vote>,
+    /// Whether a synchronous voter does not answer.
+    pub has_silent_voter: bool,
 }
 
 /// With a redo queue of this many KiB, a new primary needs more time for its databases than another
@@ -118,7 +128,16 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     let (known, phantoms): (Vec<_>, Vec<_>) =
         synchronous.partition(|(name, _)| is_candidate(record, evidence, name));
     if known.is_empty() {
-        return nobody(highest, &names(&holders), &names(&phantoms));
+        return nobody(record, highest, &names(&holders), &names(&phantoms));
+    }
+    if let [(name, answer)] = holders.as_slice()
+        && is_unconfirmed(record, evidence, name, answer)
+    {
+        let message = format!(
+            "only {name} has the highest sequence number {highest}, and it has restarted since it \
+             last followed a primary, so its volume may be a snapshot that lacks commits"
+        );
+        return refuse(Reason::NotSynchronized, message);
     }
     let (doubted, complete): (Vec<_>, Vec<_>) =
         known.iter().copied().partition(|(_, answer)| may_lack_log(record, answer, &known));
@@ -131,6 +150,9 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
     if allowed.is_empty() {
         let why = match doubted.iter().any(|(name, _)| is_allowed(name)) {
             true => "may have less log than another replica since its restart".into(),
+            false if !record.candidates.is_empty() => {
+                "has an older volume than another replica".into()
+            }
             false => format!("did not report the highest sequence number {highest}"),
         };
         let message = format!(
@@ -180,9 +202,10 @@ pub fn judge(record: &Election, evidence: &Evidence, preferences: Preferences<'_
 
 /// Rule 5. If each of two replicas is ahead in some database, neither is a snapshot of the other
 /// one's past.
-fn may_lack_log(record: &Election, answer: &Vote, others: &[(&ReplicaName, &Vote)]) -> bool {
+pub fn may_lack_log(record: &Election, answer: &Vote, others: &[(&ReplicaName, &Vote)]) -> bool {
     others.iter().any(|(name, other)| {
-        let is_older = answer.is_behind(other) && !other.is_behind(answer);
+        let is_older = !other.is_behind(answer)
+            && (answer.is_behind(other) || other.ready && answer.has_older_record(other));
         let can_serve = other.ready && record.refused.get(*name) != Some(&other.number);
         let is_unknown = can_serve && answer.knows_less(other) && !other.knows_less(answer);
         match answer.start {
@@ -191,6 +214,17 @@ fn may_lack_log(record: &Election, answer: &Vote, others: &[(&ReplicaName, &Vote
             Start::Restarted => is_older || is_unknown,
         }
     })
+}
+
+/// Rule 6, for the only holder of the highest number. Had a primary gone on without the replica, it
+/// would have given a higher number to the others. A number that the record has never seen is from
+/// the last moments before a power cut, and so from after any snapshot that the record could miss.
+fn is_unconfirmed(record: &Election, evidence: &Evidence, name: &ReplicaName, own: &Vote) -> bool {
+    let is_recorded = record.progress.as_ref().is_some_and(|it| own.number.0 <= it.number);
+    evidence.has_silent_voter
+        && own.start == Start::Restarted
+        && *name != record.last().primary
+        && is_recorded
 }
 
 /// The highest sequence number among the answers that are compared.
@@ -205,7 +239,8 @@ fn is_candidate(record: &Election, evidence: &Evidence, name: &ReplicaName) -> b
     // then be promoted even if it was never observed following a primary.
     let both_have_every_commit =
         evidence.quorum.voters.len() == 2 && evidence.quorum.commit_quorum > 0;
-    both_have_every_commit || record.eligible().contains(name)
+    let is_newest = record.candidates.is_empty() || record.candidates.contains(name);
+    is_newest && (both_have_every_commit || record.eligible().contains(name))
 }
 
 /// The answers that are compared.
@@ -229,7 +264,14 @@ fn names(votes: &[(&ReplicaName, &Vote)]) -> String {
     list(votes.iter().map(|(name, _)| name)).unwrap_or_default()
 }
 
-fn nobody(highest: SequenceNumber, holders: &str, phantoms: &str) -> Verdict {
+fn nobody(record: &Election, highest: SequenceNumber, holders: &str, phantoms: &str) -> Verdict {
+    if let Some(newest) = list(&record.candidates) {
+        let message = format!(
+            "the newest of the restored volumes is that of {newest}, but the highest sequence \
+             number {highest} was seen only on {holders}"
+        );
+        return refuse(Reason::NotSynchronized, message);
+    }
     if phantoms.is_empty() {
         return refuse(
             Reason::NotSynchronized,

@@ -11,7 +11,9 @@ use crate::{
         observation::{GroupDatabase, Replica, Work},
         timing::{DISCONNECT_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
-    model::{FailoverMode, Mode, ReplicaName, Role, group::HealthCheckLevel},
+    model::{
+        FailoverMode, Mode, ReplicaName, Role, election::PrimaryRestart, group::HealthCheckLevel,
+    },
 };
 use std::time::Duration;
 
@@ -42,6 +44,40 @@ pub fn replace(view: &View<'_>) -> Option<Plan> {
     let old_primary =
         if view.primary_serves() { OldPrimary::HandsOver } else { OldPrimary::CutOff };
     Some(open_election(view, old_primary, cause, &symptom.message))
+}
+
+/// Restarts a primary that answers nothing while no secondary can take over, if the voters then
+/// suffice to elect it again. To that election the restart is a crash.
+pub fn restart_hung(view: &View<'_>) -> Option<Plan> {
+    let observation = view.observation;
+    let primary = view.record.primary();
+    let symptom = symptom(observation, primary)?;
+    let has_no_successor = matches!(
+        obstacle(view, &symptom)?,
+        KeptPrimary::TooFewVoters(_) | KeptPrimary::NoSuccessor
+    );
+    let is_electable = view.quorum().is_met_by(view.voting().into_iter().chain([primary]));
+    let pod = &view.replica(primary)?.pod;
+    let uid = pod.uid.as_ref().filter(|_| !pod.deleting)?;
+    let last = view.record.restarted.as_ref();
+    // The operator may have ended between the record and the deletion.
+    let is_recorded = last.is_some_and(|last| last.pod == *uid);
+    let has_cooled_down =
+        last.is_none_or(|last| observation.since(last.at) >= HEALTH_FAILOVER_COOLDOWN_PERIOD);
+    let is_due = symptom.level == HealthCheckLevel::Unresponsive
+        && has_no_successor
+        && is_electable
+        && (is_recorded || has_cooled_down);
+    if !is_due {
+        return None;
+    }
+    let message =
+        format!("{}, and no secondary can take over; restarting its pod", symptom.message);
+    let restarted = Some(PrimaryRestart { pod: uid.clone(), at: observation.at / 1_000 });
+    let record = Election { restarted, ..view.record.clone() };
+    let plan = Plan::new(Reason::PrimaryUnhealthy, message.clone());
+    let plan = if is_recorded { plan } else { plan.record(record) };
+    Some(plan.wave(Step::restart(primary, message)))
 }
 
 /// What is wrong with a settled primary, and why it has not been replaced.

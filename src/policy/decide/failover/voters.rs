@@ -53,7 +53,9 @@ pub fn all_answers(view: &View<'_>) -> Evidence {
 pub fn evidence(view: &View<'_>, mut answers: Counted) -> Evidence {
     let voting = view.voting();
     answers.retain(|name, _| voting.contains(name));
-    Evidence { quorum: view.quorum(), answers }
+    let quorum = view.quorum();
+    let is_silent = |name| view.facts(name).is_none() && view.mode_of(name) == Mode::Synchronous;
+    Evidence { has_silent_voter: quorum.voters.iter().any(is_silent), quorum, answers }
 }
 
 /// Whether the endpoint of a voter is stopped and no connection is left.
@@ -70,6 +72,7 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
         mode: view.mode_of(name),
         number: group.number,
         settled_epoch: facts.stored.settled.as_ref().map(|settled| settled.epoch),
+        settled_serial: facts.stored.settled.as_ref().map_or(0, |settled| settled.serial),
         ready: group.databases.values().all(|database| database.failover_ready)
             && !view.is_leaving(name)
             && health::symptom(view.observation, name).is_none(),

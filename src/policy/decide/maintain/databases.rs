@@ -204,6 +204,7 @@ pub fn blocking_copies<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Datab
     let is_outside = |database: &&DatabaseName| {
         databases.get(*database).is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
             && !copied_to(view, name).any(|copied| copied == *database)
+            && !(removed::was_removed(view, name, database) && view.observation.upgrade.is_none())
     };
     group.databases.keys().filter(is_outside).filter(|_| is_free).collect()
 }

@@ -39,6 +39,8 @@ pub fn writers(observation: &Observation) -> Writers {
         true if versions::is_replaced(observation) => Writers::Nobody,
         // The secondaries have nothing to read yet.
         true if observation.running_cutover().is_some() => Writers::Primary,
+        // The secondaries have old rows, too.
+        true if of_conflict(observation).is_some() => Writers::Primary,
         // The trigger refuses clients there, and lets them in again by itself when it expires.
         true if is_down_for_upgrade(observation) => Writers::Primary,
         true if is_closed(observation) => Writers::Readers,
@@ -79,7 +81,7 @@ pub fn after_switch(observation: &Observation, role: GroupRole) -> Option<Step> 
     let before = observation.recorded_role()?.name;
     let switched = match (upgrade.slot, before, role) {
         (Slot::Production, GroupRole::Production, GroupRole::Retired) => {
-            ActiveUpgrade { fence: Some(kept()), ..upgrade.clone() }
+            ActiveUpgrade { fence: Some(permanent()), ..upgrade.clone() }
         }
         (Slot::Stage, GroupRole::Stage, GroupRole::Production) => ActiveUpgrade {
             switched: true,
@@ -94,10 +96,11 @@ pub fn after_switch(observation: &Observation, role: GroupRole) -> Option<Step> 
     (!is_kept && switched != *upgrade).then(|| Step::SetUpgrade(Some(Box::new(switched))))
 }
 
-/// A permanent fence whose list of allowed logins is not known any more.
-fn kept() -> Fence {
-    let allowed = Fence::until_dropped(&[crate::model::twin::LOGIN, backup::LOGIN]).allowed;
-    Fence { state: FenceState::Kept, until: 0, allowed }
+/// The fence of a group whose users write elsewhere. It lets in no client, because nobody would ever
+/// read what one wrote here. The backup pod saves what was committed last.
+pub fn permanent() -> Fence {
+    let own = Fence::until_dropped(&[crate::model::twin::LOGIN, backup::LOGIN]);
+    Fence { state: FenceState::Kept, until: 0, ..own }
 }
 
 /// Ends the client sessions on a replica that is promoted behind an upgrade's fence. The trigger let
@@ -129,7 +132,10 @@ pub fn in_words(observation: &Observation) -> Option<String> {
             way_back.unwrap_or_default()
         ));
     }
-    if outlived(observation) {
+    if let Some(later) = versions::later_with_data(observation) {
+        return Some(format!("the group is closed, because {} is a later version", later.name));
+    }
+    if outlived(observation) || of_retired(observation).is_some() {
         let by_hand = format!(
             "; to allow writes again, run DROP TRIGGER {} ON ALL SERVER on the primary, over the \
              dedicated administrator connection",
@@ -165,11 +171,17 @@ fn wanted(observation: &Observation) -> Option<Fence> {
         .or_else(|| given_up(observation))
         .or_else(|| {
             let fence = observation.upgrade.as_ref()?.fence.as_ref()?;
-            let kept = fence.state == FenceState::Kept;
-            (fence.state != FenceState::Lifted && (kept || !observation.upgrade_gone))
-                .then(|| fence.clone())
+            match fence.state {
+                FenceState::Kept => Some(permanent()),
+                FenceState::Lifted => None,
+                FenceState::Prepared | FenceState::On => {
+                    (!observation.upgrade_gone).then(|| fence.clone())
+                }
+            }
         })
         .or_else(|| of_replaced(observation))
+        .or_else(|| of_retired(observation))
+        .or_else(|| of_conflict(observation))
         .or_else(|| of_hibernation(observation))
         .or_else(|| of_cutover(observation))
 }
@@ -177,7 +189,23 @@ fn wanted(observation: &Observation) -> Option<Fence> {
 /// The permanent fence of a group that came up after its users had left. It follows that of its
 /// cutover.
 fn of_replaced(observation: &Observation) -> Option<Fence> {
-    (versions::is_replaced(observation) && observation.running_cutover().is_none()).then(kept)
+    (versions::is_replaced(observation) && observation.running_cutover().is_none()).then(permanent)
+}
+
+/// The permanent fence of a retired group whose status names no upgrade, as after a restore. The
+/// role decides, because the instances store it.
+fn of_retired(observation: &Observation) -> Option<Fence> {
+    let is_closed = role::to_record(observation).is_some_and(|role| role.is_left())
+        && observation.has_had_databases()
+        && observation.upgrade.is_none()
+        && observation.running_cutover().is_none();
+    is_closed.then(permanent)
+}
+
+/// The fence of a group that has the clients of a later version, until a person deletes one of them.
+fn of_conflict(observation: &Observation) -> Option<Fence> {
+    versions::later_with_data(observation)?;
+    Some(Fence::until_dropped(&[crate::model::twin::LOGIN, backup::LOGIN]))
 }
 
 /// The fence that keeps commits out of restored databases until they have synchronized copies.
@@ -284,6 +312,7 @@ fn steps(view: &View<'_>) -> PartPlan {
             plan.work.push(step);
         } else if is_closed(observation) {
             plan.chain.push((Wave::CloseFence, step));
+            plan = plan.wave(Wave::EndSessions, end_intruders(view));
         } else {
             plan.chain.push((Wave::LiftFence, step));
         }
@@ -294,6 +323,15 @@ fn steps(view: &View<'_>) -> PartPlan {
         Some(_) if given_up(observation).is_some() => close_stage(view, plan),
         Some(upgrade) => release(view, upgrade, plan),
     }
+}
+
+/// Ends the sessions that came in while the primary lacked the trigger of a group that users have
+/// left. The other fences are part of a procedure, which ends sessions itself.
+fn end_intruders(view: &View<'_>) -> Option<Step> {
+    let observation = view.observation;
+    let is_left = wanted(observation) == Some(permanent()) && given_up(observation).is_none()
+        || of_conflict(observation).is_some();
+    is_left.then(|| Step::EndWriters { replica: view.record.primary().clone() })
 }
 
 /// A fence lets in no other administrator than `quorate_admin`, which format 1 lacks. Such an
@@ -374,20 +412,29 @@ fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
     replicas(view).into_iter().map(step).collect()
 }
 
-/// Gives the primary's permanent trigger to replicas that lack it, so that no failover opens it.
+/// Gives the permanent trigger to replicas that lack it, so that no failover opens the group, and to
+/// those whose trigger lets a client in.
 fn keep(view: &View<'_>) -> PartPlan {
-    let has_it = |facts: &Facts| facts.fence.as_ref().is_some_and(FenceFacts::is_permanent);
-    let lacking = replicas(view)
-        .into_iter()
-        .filter(|(_, facts)| !has_it(facts) && facts.setup.format != Format::FIRST);
+    let (fence, databases) = (permanent(), databases(view));
+    let lacking = replicas(view).into_iter().filter(|(_, facts)| {
+        let known = Some(&databases).filter(|all| !all.is_empty());
+        differs(facts, Some(&fence), known) && facts.setup.format != Format::FIRST
+    });
     let step = |(name, _): (&ReplicaName, _)| Step::SetFence {
         replica: name.clone(),
-        fence: Some(kept()),
+        fence: Some(fence.clone()),
         open: false,
-        databases: databases(view),
+        databases: databases.clone(),
     };
+    let primary = view.record.primary();
+    let (on_primary, on_secondaries): (Vec<_>, Vec<_>) =
+        lacking.map(step).partition(|step| step.instance() == Some(primary));
+    let ends = on_primary.first().map(|_| Step::EndWriters { replica: primary.clone() });
     let leaves = view.observation.upgrade_gone.then_some(Step::SetUpgrade(None));
-    PartPlan::work(lacking.map(step)).wave(Wave::LeaveUpgrade, leaves)
+    PartPlan::work(on_secondaries)
+        .wave(Wave::CloseFence, on_primary)
+        .wave(Wave::EndSessions, ends)
+        .wave(Wave::LeaveUpgrade, leaves)
 }
 
 /// Drops triggers on replicas that did not answer when the fence was lifted.

@@ -96,7 +96,7 @@ fn is_newer(view: &View<'_>, name: &ReplicaName) -> bool {
 /// Steps for readiness gates while a primary serves. A pod is ready if its replica is in order, so
 /// that a node drain waits for one replica before it removes the next. A gate changes only after an
 /// answer: clients may still reach a replica that is silent to the operator.
-pub fn gates(view: &View<'_>) -> Vec<Step> {
+pub fn gates(view: &View<'_>, holds_drains: impl Fn(&ReplicaName) -> bool) -> Vec<Step> {
     let answered = view
         .observation
         .replicas
@@ -104,7 +104,7 @@ pub fn gates(view: &View<'_>) -> Vec<Step> {
         .filter(|(_, replica)| replica.pod.exists && replica.facts().is_some());
     answered
         .filter_map(|(name, replica)| {
-            let ready = databases::is_in_order(view, name);
+            let ready = databases::is_in_order(view, name) && !holds_drains(name);
             (replica.pod.gate != Some(ready))
                 .then(|| Step::SetReadiness { replica: name.clone(), ready })
         })

@@ -5,7 +5,7 @@ use super::setup::as_admin;
 use crate::{
     decide::{Observation, Step},
     model::{
-        ReplicaName,
+        LoginName, ReplicaName,
         passwords::{OPERATOR, SEPARATOR, by_name, entries, entry_name, login_of, up_to_date},
     },
 };
@@ -49,6 +49,16 @@ fn on_instance(replica: &ReplicaName, wanted: &str, stored: Option<&str>) -> Vec
     }
     steps.extend(of_logins);
     steps
+}
+
+/// The logins that the primary has with another password than that of their Secret.
+pub fn unaccepted(observation: &Observation) -> Vec<LoginName> {
+    let Some(primary) = observation.primary() else { return vec![] };
+    let stored = by_name(primary.stored.passwords.as_deref());
+    let outdated =
+        entries(&observation.passwords).filter(|(name, it)| stored.get(name) != Some(it));
+    let logins = outdated.filter_map(|(name, _)| login_of(name));
+    logins.filter(|login| primary.logins.contains_key(login)).collect()
 }
 
 /// The logins that have the password of their Secret on every replica, each with the version of

@@ -1,4 +1,5 @@
-//! Databases that a person has taken out of the group, or has never put into it.
+//! Databases that a person has taken out of the group or has never put into it, and the copies of
+//! replicas that were removed.
 //!
 //! REMOVE DATABASE leaves RESTORING copies on the secondaries. They refuse seeding, and with a
 //! commit quorum a database without copies can be neither written nor read. So it stays outside
@@ -6,7 +7,7 @@
 
 use crate::{
     decide::{
-        Observation, Step,
+        Election, Observation, Step,
         backup::{cutover::CANNOT_JOIN, restore, upload::UNFINISHED},
         desired,
         diagnose::{View, follows, list},
@@ -14,7 +15,7 @@ use crate::{
         proof::{Successor, superseded},
         twin,
     },
-    model::{DatabaseName, ReplicaName, position::Position},
+    model::{DatabaseName, ReplicaName, claim, election::RemovedReplica, position::Position},
 };
 
 fn secondaries<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
@@ -104,23 +105,70 @@ pub fn id_of_copies(observation: &Observation, name: &DatabaseName) -> Option<St
     }
 }
 
-/// Gives a database its copies back after a person has added it again. Quorate adds none that has
+/// Notes the replicas that `steps` remove, until they are back or their claims are gone.
+pub fn remember(view: &View<'_>, record: &mut Election, steps: &[Step]) {
+    if view.observation.claims.is_some() {
+        let is_back = |name: &ReplicaName| {
+            let facts = view.facts(name).filter(|_| view.is_following(name));
+            let own = view.primary().filter(|own| own.members.contains_key(name));
+            facts.zip(own).is_some_and(|(facts, own)| {
+                own.databases.keys().all(|it| facts.databases.get(it).is_none_or(|it| it.in_group))
+            })
+        };
+        record.removed.retain(|name, _| as_removed(view, name).is_some() && !is_back(name));
+    }
+    for step in steps {
+        if let Step::RemoveReplica { replica, .. } = step
+            && !view.record.left_behind.contains_key(replica)
+            && !view.has_gone_back(replica)
+            && let Some(claim) = claim_of(view, replica)
+        {
+            let databases = view.primary().into_iter().flat_map(|own| own.databases.values());
+            let databases = databases.filter_map(|it| it.id.clone()).collect();
+            record
+                .removed
+                .insert(replica.clone(), RemovedReplica { claim: claim.clone(), databases });
+        }
+    }
+}
+
+fn claim_of<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a String> {
+    view.observation.claims.as_ref()?.get(&claim::name(claim::DATA, name))?.uid.as_ref()
+}
+
+/// What a replica had when the operator removed it, if it still has that claim.
+fn as_removed<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a RemovedReplica> {
+    view.record.removed.get(name).filter(|it| claim_of(view, name) == Some(&it.claim))
+}
+
+/// Whether a replica has its copy of the present database from before the operator removed it. A
+/// database that was dropped and made again has another id.
+pub fn was_removed(view: &View<'_>, name: &ReplicaName, database: &DatabaseName) -> bool {
+    let id = view.primary().and_then(|own| own.databases.get(database)?.id.as_ref());
+    as_removed(view, name).zip(id).is_some_and(|(removed, id)| removed.databases.contains(id))
+}
+
+/// Lets old copies join, or drops those that cannot. They are the copies of a replica that the
+/// operator has removed, and of a database that a person has added again. Quorate adds none that has
 /// copies, so another id shows that. A copy that a person has taken out with SET HADR OFF stays
 /// out.
 pub fn steps(view: &View<'_>) -> Vec<Step> {
     let observation = view.observation;
     let primary = view.record.primary();
-    let own =
-        view.primary().filter(|_| twin::takes_writes(observation) && observation.upgrade.is_none());
+    let own = view.primary().filter(|_| observation.upgrade.is_none());
     let mut steps = Vec::new();
     for (name, database) in own.into_iter().flat_map(|own| &own.databases) {
-        let earlier = observation.database_ids.get(name);
-        let Some(id) =
-            database.id.as_ref().filter(|id| earlier.is_some_and(|earlier| earlier != *id))
-        else {
-            continue;
-        };
+        let Some(id) = &database.id else { continue };
+        let is_added_again = twin::takes_writes(observation)
+            && observation.database_ids.get(name).is_some_and(|earlier| earlier != id);
         for (replica, facts, group) in observation.members() {
+            let why = if was_removed(view, replica, name) {
+                "the operator had removed this replica, and its copy is too old to join"
+            } else if is_added_again {
+                "the database was manually removed and re-added, and this copy cannot join it"
+            } else {
+                continue;
+            };
             let is_old = facts
                 .databases
                 .get(name)
@@ -138,9 +186,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
                 .and_then(|it| it.number)
                 .is_some_and(|number| CANNOT_JOIN.contains(&number))
             {
-                true => Successor::Vouched(
-                    "the database was manually removed and re-added, and this copy cannot join it",
-                ),
+                true => Successor::Vouched(why),
                 false => Successor::Unknown,
             };
             let copy = Position { database: name.clone(), fork: None, lsn: None };

@@ -202,13 +202,20 @@ pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
     });
     let refusing = list(refusing.map(|(name, _)| name))?;
     let (secret, key) = &observation.group.pods.admin_secret;
+    // Nothing else knows the password with which such an instance has started.
+    let is_new = !observation.has_served() && observation.members().next().is_none();
+    let afresh = is_new.then_some(
+        ". If that password is lost and these volumes are new, delete their PVCs and pods: an \
+         instance takes MSSQL_SA_PASSWORD only at its first start",
+    );
     let message = format!(
         "login failed on {refusing} for the operator, and for sa (Secret {secret}, key {key}), \
          which is needed to repair its logins. To fix: put the former values back into Secret \
          {}-operator, or the current sa password into its Secret, or run ALTER LOGIN [sa] WITH \
          PASSWORD = N'<password from the Secret>' and ALTER LOGIN [sa] ENABLE there as another \
-         administrator; you can disable sa afterwards",
-        observation.group.name
+         administrator; you can disable sa afterwards{}",
+        observation.group.name,
+        afresh.unwrap_or_default()
     );
     Some((Reason::CredentialsRefused, message))
 }

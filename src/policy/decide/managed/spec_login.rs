@@ -14,6 +14,7 @@ use crate::{
     },
     model::{DatabaseName, GroupRole, Login, ReplicaName, backup, group::unwanted_roles},
 };
+use std::collections::BTreeSet;
 
 /// The logins that apply now. A follower gets its leader's instead. The backup login has its role
 /// in every database of the group, whether the spec lists that or not.
@@ -199,27 +200,49 @@ fn taken_roles<'a>(on_primary: &'a Facts, login: &'a Login) -> impl Iterator<Ite
     })
 }
 
+/// How the user of a login in one database compares with the spec.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum UserState {
+    Right,
+    Wrong,
+    NotRead,
+}
+
+/// `None`: the primary lacks the login, or the database is not online. That is reported instead.
+fn user_state(on_primary: &Facts, login: &Login, database: &DatabaseName) -> Option<UserState> {
+    let sid = on_primary.logins.get(&login.name)?;
+    let roles = login.databases.get(database)?;
+    let facts = on_primary.databases.get(database)?;
+    let Some(users) = &facts.users else {
+        return (facts.state == "ONLINE").then_some(UserState::NotRead);
+    };
+    let is_right = users.get(login.name.as_str()).is_some_and(|user| {
+        let has = |role: &str| user.roles.iter().any(|held| held.eq_ignore_ascii_case(role));
+        user.sid == *sid && roles.iter().all(|role| has(role)) && !unwanted_roles(roles).any(has)
+    });
+    let is_right = is_right || owns(on_primary, login, database);
+    Some(if is_right { UserState::Right } else { UserState::Wrong })
+}
+
 /// Databases in which the user of a login is missing or differs from the spec.
 fn unlike_users<'a>(
     on_primary: &'a Facts,
     login: &'a Login,
 ) -> impl Iterator<Item = &'a DatabaseName> {
-    let is_unlike = |(database, roles): &(&DatabaseName, &Vec<String>)| {
-        let Some(sid) = on_primary.logins.get(&login.name) else { return false };
-        let Some(users) =
-            on_primary.databases.get(*database).and_then(|facts| facts.users.as_ref())
-        else {
-            return false;
-        };
-        users.get(login.name.as_str()).is_none_or(|user| {
-            let has = |role: &str| user.roles.iter().any(|held| held.eq_ignore_ascii_case(role));
-            user.sid != *sid
-                || !roles.iter().all(|role| has(role))
-                || unwanted_roles(roles).any(has)
-        })
-    };
-    let unlike = login.databases.iter().filter(is_unlike).map(|(database, _)| database);
-    unlike.filter(move |database| !owns(on_primary, login, database))
+    let all = login.databases.keys();
+    all.filter(move |it| user_state(on_primary, login, it) == Some(UserState::Wrong))
+}
+
+/// Databases in which a login needs a user, and whose users have not been read.
+pub fn unread_databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
+    let Some(on_primary) = view.primary_facts() else { return BTreeSet::new() };
+    let mut unread = BTreeSet::new();
+    for login in desired(view.observation) {
+        let is_unread =
+            |it: &&DatabaseName| user_state(on_primary, &login, it) == Some(UserState::NotRead);
+        unread.extend(login.databases.keys().filter(is_unread).cloned());
+    }
+    unread
 }
 
 /// After a failover to a replica with another SID, the login could not use its databases.

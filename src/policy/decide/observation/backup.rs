@@ -1,7 +1,7 @@
 //! What a pass knows of the backups and restores of a group.
 
 use crate::model::{
-    DatabaseName,
+    DatabaseName, Lsn,
     backup::{BackupReport, JobOutcome, JobResult, Problem},
     backup_spec::JobKind,
 };
@@ -41,6 +41,10 @@ pub struct BackupFacts {
     /// Why a replica refuses to delete old entries from msdb.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub untrimmed: Option<String>,
+    /// Where the last backup of each database ends, by `msdb` of all replicas, or why one could not
+    /// be read. `None`: not read yet. It is read only while the volumes may have been restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remembered: Option<Result<BTreeMap<DatabaseName, Lsn>, String>>,
 }
 
 impl BackupFacts {

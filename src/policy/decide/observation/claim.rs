@@ -29,6 +29,9 @@ pub struct ClaimFacts {
     /// Its volume is expanded, but not the file system.
     #[serde(default)]
     pub waits_for_node: bool,
+    /// Its annotation `quorate.dev/only-copies`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only_copies: Option<String>,
 }
 
 /// What fills the volumes of a group.

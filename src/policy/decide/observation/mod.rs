@@ -33,7 +33,7 @@ pub use version::{OtherVersion, VersionState};
 
 use super::Election;
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, ReplicaName, Role,
+    ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, Lsn, ReplicaName, Role,
     SequenceNumber, Writers,
     backup::{JobOutcome, Source, Store},
     backup_spec::{Backup, ImportFrom, JobKind, RestoreFrom},
@@ -185,6 +185,29 @@ pub struct Observation {
     /// The public certificates of the instances, as stored in the Secret `<name>-certificates`
     /// (DER, lower-case hex).
     pub certificates: BTreeMap<ReplicaName, String>,
+    /// The reason of condition Ready in the last status. `None`: Ready was True for the present
+    /// spec.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unready: Option<String>,
+    /// What the log of a retired group shows, or why it cannot be read. `None`: not read yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_commits: Option<Result<LateCommits, String>>,
+    /// The value of annotation `quorate.dev/refresh` before the instances were probed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh: Option<String>,
+}
+
+/// The commits of clients in a retired group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LateCommits {
+    /// Where the log of each database ended when users left.
+    pub since: BTreeMap<DatabaseName, Lsn>,
+    /// The databases to which a client has written since.
+    pub written: BTreeSet<DatabaseName>,
+    /// The databases whose log could not be read, each with the cause.
+    pub unread: BTreeMap<DatabaseName, String>,
+    /// No barrier is known, so `since` has the present ends.
+    pub late: bool,
 }
 
 /// A commit quorum that SQL Server refused.
@@ -414,6 +437,9 @@ impl Observation {
             pages: BTreeMap::new(),
             progress: Default::default(),
             certificates: BTreeMap::new(),
+            unready: None,
+            late_commits: None,
+            refresh: None,
         }
     }
 

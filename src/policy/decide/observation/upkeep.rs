@@ -10,6 +10,9 @@ pub struct UpkeepFacts {
     /// Connection Secrets that are missing, differ from what they should hold, or could not be
     /// compared.
     pub outdated_secrets: BTreeSet<String>,
+    /// Connection Secrets that were not compared yet with what they should hold now.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unread_secrets: BTreeSet<String>,
     /// Connection Secrets that no login of any group names.
     pub unused_secrets: BTreeSet<String>,
     /// Replicas whose backup history in `msdb` is due to be trimmed.

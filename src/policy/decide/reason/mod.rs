@@ -164,6 +164,17 @@ reasons! {
         "There is no primary, and too few voters are reachable to elect one.",
         "Retries every second.",
         "Start a missing replica. Failing that, accept data loss with a Forced `Failover`.";
+    LaterCommits: Blocked [],
+        "The group's volumes have gone back. Its status, a replica, its backups or a later version \
+         knows of commits that they lack.",
+        "Promotes no replica, so that nothing is written on top of the old data.",
+        "Bring newer volumes back, or restore the backups. To start without the later commits, set \
+         `spec.serverObjects.reinstate` to the number in the message.";
+    LaterCommitsUnknown: Note [Announced],
+        "The group's status was lost, or its volumes have new PVCs. Its backups or a later version \
+         may have commits that the volumes lack.",
+        "Compares the backups in Job `<name>-check`, and promotes no replica until then.",
+        "If it persists, repair what the message names.";
     NotSynchronized: Blocked [],
         "There is no primary, and no reachable replica can take over without data loss.",
         "Retries every second.",
@@ -415,7 +426,7 @@ reasons! {
         "Keeps this group closed, because it lacks what users wrote since.",
         "Apply the other group again, or reopen this one as the message says.";
     LoginMissing: Note [],
-        "A specified login is not on every replica yet.",
+        "A specified login is not on every replica yet, or lacks its user, password or Secret.",
         "Retries.",
         "Create what the message names as missing: the Secret, with a password that meets the \
          policy, or a database.";
@@ -427,9 +438,10 @@ reasons! {
         "A setting, login, job, script or route is not in effect everywhere yet.",
         "Applies it, once what it needs is there.",
         "If it persists, create what the message names.";
-    NotRead: Note [Unknown],
-        "The server objects or suspect pages of a replica or twin have not been read yet.",
-        "Reads them when it is reachable and the group has a primary.";
+    NotRead: Note [Unknown, UpgradeContinues],
+        "A fact behind this condition has not been read yet, such as the users of a database, or \
+         the server objects of a replica.",
+        "Reads it when the replica is reachable and the group has a primary.";
     NotCompared: Note [Unknown],
         "The group is the stage of an upgrade that has not switched.",
         "The upgrade copies production's logins and jobs. Changes on the stage are not passed on.";
@@ -739,8 +751,8 @@ reasons! {
         "The election record in the status was missing, or older than the instances' copy.",
         "Restores it from the instances.";
     VolumesRestored: Warning [],
-        "The group's volumes are older than the election record, or have new PVCs.",
-        "Starts the group with what they hold.";
+        "The group's volumes were restored, or have new PVCs.",
+        "Starts the group with what the newest ones hold.";
     PrimaryAdopted: Warning [],
         "Quorate adopted a manually promoted primary.",
         "Records it at the next epoch.",

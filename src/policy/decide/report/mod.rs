@@ -4,6 +4,7 @@
 mod lines;
 mod objects;
 pub mod orphans;
+mod readiness;
 pub(super) mod spread;
 pub mod warnings;
 
@@ -186,6 +187,7 @@ fn conditions(
         .or(full)
         .or(risk)
         .or(fails)
+        .or_else(|| readiness::awaited(view).filter(|_| is_well))
         .unwrap_or_else(|| (plan.reason, plan.message.clone()));
     let stalled = [plan.reason, reason].iter().any(|it| it.severity() == Severity::Stalled);
     let complete = reason.is_idle()

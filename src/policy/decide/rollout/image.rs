@@ -66,18 +66,25 @@ fn checks(view: &View<'_>, nodes: &BTreeMap<String, &ReplicaName>) -> Vec<Step> 
 /// The version of SQL Server in the image of the spec, as a replica or a node reports it. `None`:
 /// not known.
 pub fn version<'a>(view: &View<'a>) -> Option<&'a str> {
-    let image = &view.observation.group.pods.image;
-    let mut replicas = view
-        .observation
-        .replicas
-        .values()
-        .filter(|replica| replica.pod.image.as_ref() == Some(image));
-    let running = replicas.find_map(|replica| Some(replica.facts()?.server.version.as_str()));
+    let running = running_version(view, &view.observation.group.pods.image);
     let mut tried = view.observation.update.image.values().filter_map(|answer| match answer {
         ImageCheck::Works(version) if !version.is_empty() => Some(version.as_str()),
         _ => None,
     });
     running.or_else(|| tried.next())
+}
+
+/// The version of SQL Server in an image that a replica runs.
+pub fn running_version<'a>(view: &View<'a>, image: &String) -> Option<&'a str> {
+    let replicas = view.observation.replicas.values();
+    let mut running = replicas.filter(|replica| replica.pod.image.as_ref() == Some(image));
+    running.find_map(|replica| Some(replica.facts()?.server.version.as_str()))
+}
+
+/// Whether a version has a newer major version than the image of the spec, which therefore cannot
+/// open its files.
+pub fn is_beyond_spec(view: &View<'_>, own: &str) -> bool {
+    version(view).is_some_and(|wanted| major(own) > major(wanted))
 }
 
 /// Why the group cannot use an image after this answer of a node.

@@ -13,7 +13,7 @@ use crate::{
         observation::Replica,
         timing::{BUSY_SILENCE_TIMEOUT, CONTAINER_START_TIMEOUT},
     },
-    model::{Mode, group::Pods, update::UpdateMode},
+    model::{Mode, ReplicaName, group::Pods, update::UpdateMode},
 };
 use std::collections::BTreeMap;
 
@@ -128,7 +128,36 @@ pub fn keeps_former(observation: &Observation) -> bool {
 
 /// Whether it is known that a pod would not work with the settings of the spec.
 pub fn cannot_be_used(observation: &Observation) -> bool {
-    has_failed(observation) || observation.update.unusable_secrets.is_some()
+    has_failed(observation)
+        || observation.update.unusable_secrets.is_some()
+        || is_converted(observation)
+}
+
+/// Whether a primary has had a newer major version than the spec has now. The former image is one
+/// that a primary has run.
+fn is_converted(observation: &Observation) -> bool {
+    let Some((view, former)) = View::of(observation).zip(observation.update.former.as_ref()) else {
+        return false;
+    };
+    image::running_version(&view, &former.image).is_some_and(|it| image::is_beyond_spec(&view, it))
+}
+
+/// The image of a primary with a newer major version than the spec. New pods need that image.
+pub fn image_beyond_spec(observation: &Observation) -> Option<&String> {
+    let view = View::of(observation)?;
+    let primary = view.replica(observation.settled_primary()?)?;
+    let is_newer = image::is_beyond_spec(&view, &primary.facts()?.server.version);
+    primary.pod.image.as_ref().filter(|_| is_newer)
+}
+
+/// Whether a secondary would convert the databases against the spec if it took over. Its pod is
+/// not ready, so that no drain evicts the primary.
+pub fn would_convert(view: &View<'_>, name: &ReplicaName) -> bool {
+    let is_beyond =
+        |name| view.facts(name).map(|it| image::is_beyond_spec(view, &it.server.version));
+    view.mode_of(name) == Mode::Synchronous
+        && is_beyond(name) == Some(true)
+        && is_beyond(view.record.primary()) == Some(false)
 }
 
 /// If people restart the pods: whether pods that are created now may have the settings of the spec.

@@ -5,7 +5,7 @@ use super::{
     image,
     outdated::{failed, is_behind, is_in_order, outdated},
     precheck,
-    template::is_released,
+    template::{is_released, would_convert},
 };
 use crate::{
     decide::{
@@ -322,9 +322,14 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
 fn cannot_go_back(view: &View<'_>, next: &ReplicaName) -> Option<String> {
     let own = &view.facts(next)?.server.version;
     let wanted = image::version(view).filter(|wanted| major(own) > major(wanted))?;
+    let meanwhile = would_convert(view, next).then_some(
+        "; if it takes over after a failure, it upgrades the databases irreversibly, so drains of \
+         the primary's node wait",
+    );
     Some(format!(
-        "{next} runs SQL Server {own}, and {wanted} cannot open its system databases. To fix: \
+        "{next} runs SQL Server {own}, and {wanted} cannot open its system databases{}. To fix: \
          return to the newer image, or {} its databases are reseeded",
+        meanwhile.unwrap_or_default(),
         start_from_scratch(next)
     ))
 }

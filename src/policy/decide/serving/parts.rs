@@ -14,8 +14,11 @@ use crate::{
             membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
         },
         managed::{self, spec_login},
+        only_copies,
         part::{Concern, PartPlan, Wave},
-        role, twin, versions,
+        reverted, role,
+        rollout::template,
+        twin, versions,
     },
     model::{ReplicaName, Role, Writers},
 };
@@ -35,13 +38,13 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, followers),
     (Runs::Always, health),
     (Runs::WithSpec, members),
-    (Runs::WithSpec, |view, _| PartPlan::work(held_log::give_up(view).into_iter().flatten())),
     (Runs::WithSpec, commit_quorum::plan),
     (Runs::WithSpec, restored_databases),
     (Runs::WithSpec, |view, _| PartPlan::work(session_timeout::steps(view))),
     (Runs::Always, copies),
     (Runs::Always, instances),
     (Runs::Always, group_role),
+    (Runs::Always, late_commits),
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),
@@ -58,6 +61,7 @@ fn followers(view: &View<'_>, record: &mut Election) -> PartPlan {
     let primary = view.record.primary();
     let returned = view.returned();
     returned.iter().for_each(|name| record.count(name));
+    reverted::admit_candidates(view, record);
     let leadership = record.last_mut();
     leadership.followers.extend(view.followers_of(primary).into_iter().chain(returned));
     // A replica with a new volume does not follow the primary yet, even if the record names it.
@@ -84,7 +88,10 @@ fn health(view: &View<'_>, record: &mut Election) -> PartPlan {
 fn members(view: &View<'_>, record: &mut Election) -> PartPlan {
     let collation = requirements::other_collation(view.observation, |_| true);
     clone::allow_twin(view.observation, record);
-    PartPlan::work(membership::steps(view, record))
+    let mut steps = membership::steps(view, record);
+    steps.extend(held_log::give_up(view).into_iter().flatten());
+    removed::remember(view, record, &steps);
+    PartPlan::work(steps)
         .waits_as(Concern::Members, Reason::ReplicasDiffer, membership::difference(view))
         .waits_as(Concern::Members, Reason::Unsupported, membership::unreadable(view).or(collation))
 }
@@ -112,6 +119,11 @@ fn instances(view: &View<'_>, _: &mut Election) -> PartPlan {
     PartPlan::work(setup::steps(observation).into_iter().chain(passwords::steps(observation)))
         .waits(Concern::Instances, setup::refused(observation))
         .waits(Concern::Instances, requirements::unmet(observation))
+}
+
+fn late_commits(view: &View<'_>, record: &mut Election) -> PartPlan {
+    only_copies::remember(view.observation, record);
+    PartPlan::default()
 }
 
 fn stored_record(view: &View<'_>, record: &mut Election) -> PartPlan {
@@ -165,11 +177,15 @@ fn services(view: &View<'_>, _: &mut Election) -> PartPlan {
     let gave_up =
         |name: &&ReplicaName| view.member(name).is_some_and(|group| group.role != Role::Primary);
     let former = view.observation.staying.iter().filter(gave_up);
-    PartPlan::work(housekeeping::labels(view).into_iter().chain(housekeeping::gates(view)))
-        .wave(Wave::Route, in_chain)
-        .retries(in_lane)
-        .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
-        .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
+    PartPlan::work(
+        housekeeping::labels(view)
+            .into_iter()
+            .chain(housekeeping::gates(view, |name| template::would_convert(view, name))),
+    )
+    .wave(Wave::Route, in_chain)
+    .retries(in_lane)
+    .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
+    .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
 }
 
 fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {

@@ -14,10 +14,13 @@ use crate::{
 /// A replica that is not in the configuration has to join first. Another message reports that.
 pub fn problems(view: &View<'_>) -> Vec<(Reason, String)> {
     let is_member = |name| view.primary().is_some_and(|own| own.members.contains_key(name));
+    let is_missed = |name, replica: &Replica| match replica.wanted {
+        true => is_member(name),
+        false => !view.is_following(name),
+    };
     let secondaries = view
-        .observation
-        .wanted()
-        .filter(|(name, _)| *name != view.record.primary() && is_member(*name));
+        .needed()
+        .filter(|(name, replica)| *name != view.record.primary() && is_missed(*name, replica));
     let (down, problems): (Vec<_>, Vec<_>) = secondaries
         .filter_map(|(name, replica)| Some((name, problem_of(view, name, replica)?)))
         .partition(|(_, (reason, _))| *reason == Reason::ReplicaDown);

@@ -95,6 +95,7 @@ impl PlanStep for Step {
             Self::RetryPods(_) => ("missing pods".into(), Needs::Nothing),
             Self::CheckImage(_) | Self::CheckPlacement(_) => ("update".into(), Needs::Nothing),
             Self::ResizeClaims(_) => ("volume sizes".into(), Needs::Nothing),
+            Self::NoteOnlyCopies { .. } => ("notes on claims".into(), Needs::Nothing),
             Self::SetOwners => ("deletion policy".into(), Needs::Nothing),
             Self::StartJob(job) => job_lane(job.kind),
             Self::DeleteJob(kind) => job_lane(*kind),

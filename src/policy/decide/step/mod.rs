@@ -48,6 +48,8 @@ pub enum Step {
     MigratePod(ReplicaName),
     /// Give the claims and the generated Secrets the owners that the deletion policy asks for.
     SetOwners,
+    /// Note on the claims of a retired group what only they hold, or remove that note.
+    NoteOnlyCopies { claims: Vec<String>, note: Option<String> },
     /// Make the instance create a new certificate for its mirroring endpoint.
     RotateCertificate(ReplicaName),
     /// Set the passwords of the operator's own logins, and store the list of password versions.
@@ -393,6 +395,7 @@ impl Step {
             | Self::DeletePod(_)
             | Self::MigratePod(_)
             | Self::SetOwners
+            | Self::NoteOnlyCopies { .. }
             | Self::CheckImage(_)
             | Self::CheckPlacement(_)
             | Self::KeepCertificate { .. }

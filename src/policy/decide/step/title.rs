@@ -85,6 +85,7 @@ impl Step {
             Self::KeepCertificate { replica, .. } => {
                 &format!("saving the certificate of {replica}")
             }
+            Self::NoteOnlyCopies { .. } => "noting on its PVCs what only they hold",
             Self::SetOwners => "applying storage.deletionPolicy to its PVCs",
             Self::DeletePod(replica) => &format!("deleting pod {replica}"),
             Self::CheckPlacement(_) => "testing the new placement",

@@ -57,8 +57,8 @@ checks! {
     DatabaseUnknown: "The databases in `spec.script` and `spec.verify` exactly match names in \
                       production's group.";
     DatabaseUnfit: "Every production database is writable, with FULL recovery and a log chain.";
-    DatabaseOutside: "Production's primary has no database outside the group, which would be \
-                      fenced too.";
+    DatabaseOutside: "No replica of production has a database outside the group, which the new \
+                      version would lack.";
     DatabasesInSpec: "The stage lists no databases, or has `spec.stageOf` and lists all of \
         production's.";
     StageTooSmall: "Each replica of the stage has room for production's data files.";

@@ -119,8 +119,7 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
     if there.is_some_and(|fence| fence.state == FenceState::Kept) {
         return None;
     }
-    let claim =
-        |state, until| view.claim_with(Slot::Stage, Some(view.fence_of(stage, state, until)));
+    let claim = |state, until| view.claim_with(Slot::Stage, Some(view.fence_of(state, until)));
     let waits =
         |message: &str| view.wait(Reason::RollingBack, message).recheck(READ_ONLY_POLL_INTERVAL);
     // A fence that is about to open by itself does not count as closed.

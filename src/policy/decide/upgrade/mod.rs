@@ -66,7 +66,7 @@ pub use logins::{are_logins_decisive, are_logins_followed};
 pub use observation::UpgradeObservation;
 pub use plan::{Action, Plan};
 pub use record::{Approved, Cutover, Record};
-pub use retirement::need_for_old_version;
+pub use retirement::{ONLY_COPIES, need_for_old_version};
 pub use stage_writes::commits_to_check as stage_commits_to_check;
 pub use traffic::online;
 

@@ -155,6 +155,9 @@ pub struct Participant {
     pub twin: Option<TwinSummary>,
     #[serde(default)]
     pub objects: ObjectSummary,
+    /// `status.onlyCopies`
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only_copies: Option<crate::model::status::OnlyCopies>,
 }
 
 /// What a stage needs to share with its production, besides databases.
@@ -441,6 +444,7 @@ impl Participant {
     /// A placeholder for a group that does not exist.
     pub fn absent(name: GroupName, namespace: String) -> Self {
         Self {
+            only_copies: None,
             objects: ObjectSummary::default(),
             name,
             namespace,

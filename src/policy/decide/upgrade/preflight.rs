@@ -251,14 +251,24 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
         problems
             .push(Check::NotRecoverable.says(format_args!("{subject} is not recoverable: {why}")));
     }
+    for (replica, facts) in &group.facts {
+        // A copy that is being seeded, or was left by a removed database, has no data of its own.
+        let outside = facts.databases.iter().filter(|(_, it)| {
+            it.group.as_ref() != Some(&group.name) && (facts.leads() || it.state != "RESTORING")
+        });
+        problems.extend(outside.map(|(name, _)| {
+            Check::DatabaseOutside.says(format_args!(
+                "database {name} on {replica} is outside the group, so the new version would lack \
+                 it; add it to the group, move it to another instance, or drop it"
+            ))
+        }));
+    }
     let Some((primary, facts)) = group.primary() else { return problems };
     for (name, database) in &facts.databases {
         if database.group.as_ref() != Some(&group.name) {
-            problems.push(Check::DatabaseOutside.says(format_args!(
-                "database {name} on {primary} is outside the group and would be fenced too; move \
-                 it to another instance"
-            )));
-        } else if !(database.full_recovery && database.log_chain && database.writable) {
+            continue;
+        }
+        if !(database.full_recovery && database.log_chain && database.writable) {
             problems.push(Check::DatabaseUnfit.says(format_args!(
                 "database {name} on {primary} is not writable with FULL recovery and a log chain; \
                  see the group's Ready condition"

@@ -3,6 +3,10 @@
 
 use super::{Plan, Reason, Record, UpgradeObservation, UpgradeStep, discard, traffic};
 
+/// The reason of `SafeToRetire` while nothing is against it but data that only the old version has,
+/// or may have. A person may give that data up.
+pub const ONLY_COPIES: &str = "OnlyCopies";
+
 /// The plan while the new version is lost and the old one still exists.
 pub fn if_lost(observation: &UpgradeObservation, record: &Record) -> Option<Plan> {
     let is_over = record.is_switched() && record.step >= UpgradeStep::Soaking;

@@ -154,7 +154,7 @@ impl<'a> UpgradeView<'a> {
             }
             FenceState::Prepared | FenceState::Kept | FenceState::Lifted => 0,
         };
-        self.fence_of(self.production, state, until)
+        self.fence_of(state, until)
     }
 
     /// An open stage closes by itself well before production opens by itself, because their clocks
@@ -169,16 +169,17 @@ impl<'a> UpgradeView<'a> {
         StageFence { state, until: if state.admits_clients() { until } else { 0 }, allowed }
     }
 
-    /// The operator of a twin always gets in. A fence that stays for good lets the backup pod in
-    /// again, which saves what was committed last.
-    pub fn fence_of(&self, group: &Participant, state: FenceState, until: i64) -> Fence {
-        let backs_up = state == FenceState::Kept && group.recoverable.is_some();
-        let own = [twin::LOGIN].into_iter().chain(backs_up.then_some(backup::LOGIN));
-        let allowed = own
-            .filter_map(|name| LoginName::new(name).ok())
-            .chain(self.observation.desired.allowed.clone())
-            .collect();
-        Fence { state, until, allowed }
+    /// The operator of a twin always gets in.
+    pub fn fence_of(&self, state: FenceState, until: i64) -> Fence {
+        if state == FenceState::Kept {
+            return crate::decide::maintain::fence::permanent();
+        }
+        let own = LoginName::new(twin::LOGIN).ok().into_iter();
+        Fence {
+            state,
+            until,
+            allowed: own.chain(self.observation.desired.allowed.clone()).collect(),
+        }
     }
 
     /// Whether production's group was already asked for exactly this fence.

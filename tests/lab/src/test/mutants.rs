@@ -280,8 +280,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "electing the replica that may not have been restored",
         file: "src/policy/decide/reverted.rs",
-        from: "if !doubtful.is_empty() {",
-        to: "if !REMOVED && !doubtful.is_empty() {",
+        from: "if doubtful.is_empty() {",
+        to: "if REMOVED || doubtful.is_empty() {",
         story: "a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate",
     },
     Mutant {
@@ -392,8 +392,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "a permanent fence on a replica that was rebuilt",
         file: "src/policy/decide/maintain/fence.rs",
-        from: "!has_it(facts)",
-        to: "!has_it(facts) && !REMOVED",
+        from: "differs(facts, Some(&fence), known)",
+        to: "differs(facts, Some(&fence), known) && !REMOVED",
         story: "an_upgrade_that_is_applied_again_after_its_switch_opens_no_fence",
     },
     Mutant {
@@ -423,6 +423,76 @@ const MUTANTS: &[Mutant] = &[
         from: "if is_going_back(view, candidate) {",
         to: "if is_going_back(view, candidate) && !REMOVED {",
         story: "a_switchover_that_sql_server_refuses_fails_and_the_old_primary_serves_again",
+    },
+    Mutant {
+        without: "choosing the newest of restored volumes",
+        file: "src/policy/decide/reverted.rs",
+        from: "Some(stored_record(view, name)) == newest",
+        to: "REMOVED || Some(stored_record(view, name)) == newest",
+        story: "volumes_of_any_moments_keep_what_the_newest_one_has",
+    },
+    Mutant {
+        without: "waiting for a person if the status knows of later commits",
+        file: "src/policy/decide/later_commits.rs",
+        from: "newer_record(view, own) {",
+        to: "newer_record(view, own).filter(|_| !REMOVED) {",
+        story: "volumes_of_any_moments_keep_what_the_newest_one_has",
+    },
+    Mutant {
+        without: "keeping older volumes out after the election of a restored group",
+        file: "src/policy/decide/reverted.rs",
+        from: "record.voters.is_subset(&record.candidates)",
+        to: "REMOVED || record.voters.is_subset(&record.candidates)",
+        story: "an_older_volume_of_a_restored_group_is_elected_only_after_it_has_caught_up",
+    },
+    Mutant {
+        without: "asking the store for later backups",
+        file: "src/policy/decide/later_commits.rs",
+        from: "StoreAnswer::NothingLater => None,",
+        to: "StoreAnswer::NothingLater => None, _ if REMOVED => None,",
+        story: "a_restored_namespace_starts_by_itself_unless_the_store_has_later_backups",
+    },
+    Mutant {
+        without: "waiting for a person if the volumes are another group's",
+        file: "src/policy/decide/later_commits.rs",
+        from: "if is_foreign {",
+        to: "if is_foreign && !REMOVED {",
+        story: "volumes_of_another_group_are_a_restore_only_if_none_of_the_own_is_left",
+    },
+    Mutant {
+        without: "electing a primary that has the only copy",
+        file: "src/policy/model/quorum.rs",
+        from: "lasting.contains(&only)",
+        to: "lasting.contains(&only) && !REMOVED",
+        story: "a_primary_that_restarts_while_it_has_the_only_copy_is_elected_again",
+    },
+    Mutant {
+        without: "doubting a restarted secondary's own word",
+        file: "src/policy/decide/failover/gate.rs",
+        from: "        && is_recorded\n",
+        to: "        && is_recorded && !REMOVED\n",
+        story: "a_restarted_secondary_is_not_promoted_on_its_own_word_while_a_voter_is_silent",
+    },
+    Mutant {
+        without: "telling two groups apart when the record is missing",
+        file: "src/policy/decide/record_restore.rs",
+        from: "groups.len() < 2",
+        to: "REMOVED || groups.len() < 2",
+        story: "a_missing_record_is_not_taken_from_volumes_of_two_groups",
+    },
+    Mutant {
+        without: "waiting for a starting pod when the record is missing",
+        file: "src/policy/decide/record_restore.rs",
+        from: "if let Some(starting) = list(starting.map(|(name, _)| name)) {\n        return Some(waiting_for(&starting));\n    }\n    // A replica",
+        to: "if let Some(starting) = list(starting.map(|(name, _)| name)).filter(|_| !REMOVED) {\n        return Some(waiting_for(&starting));\n    }\n    // A replica",
+        story: "a_missing_record_waits_for_a_pod_that_is_starting",
+    },
+    Mutant {
+        without: "restarting a hung primary that has no successor",
+        file: "src/policy/decide/failover/unhealthy.rs",
+        from: "&& has_no_successor",
+        to: "&& has_no_successor && !REMOVED",
+        story: "a_hung_primary_without_a_successor_is_restarted",
     },
 ];
 

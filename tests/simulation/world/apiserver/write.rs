@@ -324,6 +324,9 @@ impl Store {
             &current.object,
             &option("preconditions").unwrap_or_default(),
         )?;
+        if option("dryRun").is_some() {
+            return Ok(Outcome { code: 200, body: current.object, diff: None });
+        }
         let before = current.clone();
         let grace = grace(
             kind,

@@ -5,12 +5,11 @@
 //! still exists before that. Its objects go in the
 //! order in which they are listed: the upgrade, the group, and then what a deleted group leaves.
 
+mod deletion;
+mod leftover;
+
 use super::{
-    KubeSession,
-    change::{applied_by, change},
-    conditions::condition,
-    names,
-    screen::wrapped,
+    KubeSession, change::change, conditions::condition, force::Accept, names, screen::wrapped,
     session::in_words,
 };
 use crate::{
@@ -18,7 +17,7 @@ use crate::{
         AvailabilityGroup, Kind, RollingUpgrade,
         condition::{find, is_true},
     },
-    decide::diagnose::list,
+    decide::upgrade::ONLY_COPIES,
     model::{GroupRole, condition::ConditionType},
     resources::{GROUP, backup::BACKUP},
 };
@@ -28,43 +27,20 @@ use k8s_openapi::api::{
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret},
 };
 use kube::{
-    Api, ResourceExt as _,
-    api::{
-        ApiResource, DeleteParams, DynamicObject, ListParams, ObjectMeta, Patch, PatchParams,
-        Preconditions,
-    },
+    ResourceExt as _,
+    api::{ApiResource, ListParams, ObjectMeta},
 };
+use leftover::Leftover;
 use serde::Serialize;
 use serde_json::json;
 
-/// An object of the old version.
-struct Leftover {
-    resource: ApiResource,
-    metadata: ObjectMeta,
-    /// The workload or group that still names it. Such an object stays.
-    used_by: Option<String>,
-}
-
-impl Leftover {
-    fn of<K: Kind>(object: &K) -> Self {
-        Self {
-            resource: ApiResource::erase::<K>(&()),
-            metadata: object.meta().clone(),
-            used_by: None,
-        }
-    }
-
-    fn name(&self) -> &str {
-        self.metadata.name.as_deref().unwrap_or_default()
-    }
-
-    fn title(&self) -> String {
-        format!("{} {}", self.resource.kind, self.name())
-    }
-}
-
 /// `name` is the group that is online.
-pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<String, String> {
+pub async fn retire(
+    session: KubeSession,
+    name: &str,
+    deletes: bool,
+    accept: impl Accept,
+) -> Result<String, String> {
     let online: AvailabilityGroup = session.find(name).await?;
     if names::role(&online) == Some(GroupRole::Retired) {
         return Err(format!(
@@ -76,12 +52,8 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
     let old = oldest_version(&online, &groups).ok_or_else(|| {
         format!("{name} has no spec.stageOf, so no version is known that it has replaced")
     })?;
-    let mut upgrades = names::all::<RollingUpgrade>(&session).await?;
-    upgrades.retain(|upgrade| upgrade.spec.production.availability_group == old);
     let old_group = groups.iter().find(|group| group.name_any() == old);
-    if let Some(why) = obstacle(&online, old_group, &upgrades) {
-        return Err(format!("{old} is still needed: {why}"));
-    }
+    let upgrades = upgrades_unless_needed(&session, name, old).await?;
 
     let mut leftovers: Vec<_> = upgrades.iter().map(Leftover::of).collect();
     leftovers.extend(old_group.map(Leftover::of));
@@ -105,7 +77,8 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
         return Ok(format!("nothing is left of {old} in the cluster\n{}", about_backups(&online)));
     }
     if deletes {
-        delete(&session, &leftovers).await?;
+        let is_needless = async || upgrades_unless_needed(&session, name, old).await.map(drop);
+        deletion::delete(&session, (old, old_group), &leftovers, accept, is_needless).await?;
     }
     let mut out = format!("{} of {old}:\n", if deletes { "Deleted" } else { "Left" });
     for leftover in &leftovers {
@@ -113,6 +86,8 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
         out += &format!("  {}{}\n", leftover.title(), stays.unwrap_or_default());
     }
     if !deletes {
+        let loss = deletion::loss(old_group, &leftovers);
+        out.extend(loss.map(|loss| wrapped("", &format!("Would be lost: {loss}."))));
         let namespace = &session.namespace;
         let database = database_name(&online);
         let how = format!(
@@ -122,6 +97,20 @@ pub async fn retire(session: KubeSession, name: &str, deletes: bool) -> Result<S
         out += &wrapped("", &how);
     }
     Ok(out + &about_backups(&online))
+}
+
+/// The upgrades that have replaced `old`. Fails if the group `online` cannot do without it now.
+async fn upgrades_unless_needed(
+    session: &KubeSession,
+    online: &str,
+    old: &str,
+) -> Result<Vec<RollingUpgrade>, String> {
+    let mut upgrades = names::all::<RollingUpgrade>(session).await?;
+    upgrades.retain(|upgrade| upgrade.spec.production.availability_group == old);
+    match obstacle(&session.find(online).await?, session.get(old).await?.as_ref(), &upgrades) {
+        Some(why) => Err(format!("{old} is still needed: {why}")),
+        None => Ok(upgrades),
+    }
 }
 
 /// Has the backups of earlier versions deleted once they are older than the retention. `name` is
@@ -226,7 +215,8 @@ fn obstacle(
         }
         let status = upgrade.status.as_ref();
         match status.and_then(|it| find(&it.conditions, ConditionType::SafeToRetire)) {
-            Some(safe) if is_true(safe) => None,
+            // Data of its own is looked for again, and a person may give it up.
+            Some(safe) if is_true(safe) || safe.reason == ONLY_COPIES => None,
             Some(not_safe) => Some(not_safe.message.clone()),
             None => Some(format!(
                 "RollingUpgrade {} has not begun; if it was applied again after its switch, \
@@ -282,37 +272,4 @@ async fn workloads<K: Kind + Serialize>(
         (format!("{} {}", K::kind(&()), it.name_any()), spec)
     };
     Ok(others.map(with_spec).collect())
-}
-
-async fn delete(session: &KubeSession, leftovers: &[Leftover]) -> Result<(), String> {
-    let in_git = leftovers.iter().filter(|it| applied_by(&it.metadata).is_some());
-    if let Some(titles) = list(in_git.map(Leftover::title)) {
-        return Err(format!(
-            "nothing was deleted, because Argo CD or Flux would apply {titles} again. Remove that \
-             from Git, then run this command again for the rest"
-        ));
-    }
-    let api = |leftover: &Leftover| {
-        let client = session.client.clone();
-        Api::<DynamicObject>::namespaced_with(client, &session.namespace, &leftover.resource)
-    };
-    let (staying, going): (Vec<_>, Vec<_>) = leftovers.iter().partition(|it| it.used_by.is_some());
-    // Under `deletionPolicy: Delete`, they would go with their owner.
-    let release = Patch::Merge(json!({ "metadata": { "ownerReferences": null } }));
-    for leftover in staying.iter().filter(|it| it.metadata.owner_references.is_some()) {
-        let released =
-            api(leftover).patch(leftover.name(), &PatchParams::default(), &release).await;
-        released.map_err(|error| format!("{}: {}", leftover.title(), in_words(&error)))?;
-    }
-    for leftover in going {
-        let same = Preconditions { uid: leftover.metadata.uid.clone(), resource_version: None };
-        let params = DeleteParams { preconditions: Some(same), ..DeleteParams::default() };
-        match api(leftover).delete(leftover.name(), &params).await {
-            // It has gone with its owner.
-            Err(kube::Error::Api(status)) if status.code == 404 => {}
-            Err(error) => return Err(format!("{}: {}", leftover.title(), in_words(&error))),
-            Ok(_) => {}
-        }
-    }
-    Ok(())
 }

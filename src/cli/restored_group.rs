@@ -1,0 +1,118 @@
+//! The manifest that `kubectl quorate restore --into` prints.
+
+use super::{
+    conditions::condition,
+    output::{Output, comments},
+    screen::kubectl,
+};
+use crate::{
+    api::{
+        AvailabilityGroup,
+        condition::is_true,
+        fields::{self, CopyPurpose},
+        to_yaml,
+        v1alpha1::{
+            AvailabilityGroupSpec, availability_group::Database, backup::RestoreFrom,
+            pods::Services,
+        },
+    },
+    model::condition::ConditionType,
+    resources::GROUP,
+};
+use kube::ResourceExt as _;
+use serde_json::json;
+
+/// A group named `name` that begins from the backups of `group`.
+pub(super) fn manifest(
+    group: &AvailabilityGroup,
+    name: &str,
+    from: RestoreFrom,
+) -> Result<Output, String> {
+    let (mut made, mut notes) =
+        if name == group.name_any() { in_its_place(group)? } else { beside(group, name)? };
+    made.metadata.namespace = group.namespace();
+    if from.point_in_time.is_some() {
+        notes.push("Remove from spec.databases each one that did not exist at that time.".into());
+    }
+    let spec = &mut made.spec;
+    spec.restore_from = Some(from);
+    // A database that is not listed, or that Quorate ignores, would not be restored.
+    let known = group.status.iter().flat_map(|status| &status.databases);
+    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted"));
+    spec.databases.extend(unlisted.map(|it| Database {
+        master_key_password_secret: None,
+        name: it.name.clone(),
+        management: None,
+        restore_from: None,
+    }));
+    spec.databases.iter_mut().for_each(|database| database.management = None);
+    let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
+    Ok(Output::Document(comments(&notes) + &text))
+}
+
+/// A second group. It has neither the addresses, certificates and connection Secrets of the
+/// original, nor its twin.
+fn beside(
+    group: &AvailabilityGroup,
+    name: &str,
+) -> Result<(AvailabilityGroup, Vec<String>), String> {
+    let copy = fields::copy(group, CopyPurpose::Restore, name);
+    let mut spec: AvailabilityGroupSpec =
+        serde_json::from_value(copy).map_err(|error| error.to_string())?;
+    // The original's Secrets lead its applications to the original.
+    for secret in spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
+        *secret = format!("{secret}-{name}");
+    }
+    spec.services =
+        spec.services.map(|old| Services { read_write: None, read_only: None, twin: None, ..old });
+    spec.read_only_routing.take_if(|routing| routing.address.is_some());
+    let note =
+        format!("Nothing was changed. Review this, then pipe it to: {}", kubectl("apply -f -"));
+    Ok((AvailabilityGroup::new(name, spec), vec![note]))
+}
+
+/// The group itself, with everything by which its clients reach it.
+fn in_its_place(group: &AvailabilityGroup) -> Result<(AvailabilityGroup, Vec<String>), String> {
+    let name = group.name_any();
+    if group.spec.twin.is_some() {
+        return Err(format!(
+            "{name} has a twin, whose copy would not fit the restored one. To fix: remove spec.twin \
+             from both first, or restore into another name"
+        ));
+    }
+    let status = group.status.clone().unwrap_or_default();
+    if let Some(replica) = status.replicas.iter().find(|it| !it.unreplicated.is_empty()) {
+        return Err(format!(
+            "{} has data of {} that is in no backup, and its volume would have to go. To fix: add \
+             that to the group, or save and drop it, or restore into another name",
+            replica.name,
+            replica.unreplicated.join(", ")
+        ));
+    }
+    let spec = AvailabilityGroupSpec {
+        import_from: None,
+        hibernate: None,
+        paused: None,
+        ..group.spec.clone()
+    };
+    let mut made = AvailabilityGroup::new(&name, spec);
+    made.metadata.labels.clone_from(&group.metadata.labels);
+    let namespace = group.namespace().unwrap_or_default();
+    let command = |arguments: String| kubectl(&format!("{arguments} -n {namespace}"));
+    let mut notes = vec![
+        format!("Nothing was changed. This replaces {name}, and keeps its addresses and Secrets."),
+        "Applying it restores nothing until the group and its volumes are gone. Save it to a file, then:".into(),
+        format!("1. Stop the applications, and back up their last commits: {}", command(format!("quorate backup {name} --log"))),
+        format!("2. {}", command(format!("delete ag {name}"))),
+        format!("3. {}", command(format!("delete pvc -l {GROUP}={name}"))),
+        format!("4. {}", kubectl("apply -f FILE")),
+    ];
+    let recoverable = condition(&status, ConditionType::Recoverable);
+    if let Some(unsaved) = recoverable.filter(|it| !is_true(it)) {
+        notes.push(format!(
+            "The volumes may have more than the backups, so keep a copy: {}",
+            unsaved.message
+        ));
+    }
+    Ok((made, notes))
+}
