@@ -99,7 +99,7 @@ async fn join(
     let id = group.state().copy.config.databases.get(&database).map(|config| config.id);
     let id = id.ok_or_else(|| not_a_member(&database, &group.name))?;
     match shared.left(&database) {
-        _ if group.distributed => return join_link(shared, &group, &database),
+        _ if group.distributed => return join_link(shared, &group, &database).await,
         Some(left) if left == id => {}
         Some(_) => return Err(lacks_log(&database)),
         None => return super::restored::join(shared, &group, &database).await.map(|()| vec![]),
@@ -117,13 +117,17 @@ async fn join(
 
 /// On a forwarder: a copy that is RESTORING joins the distributed group, and continues from the log
 /// that it has (SQL Server docs, "Configure a distributed availability group": manual seeding).
-fn join_link(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<Vec<Message>> {
+/// The primary must still have the log that follows (the text of error 1478).
+async fn join_link(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<Vec<Message>> {
     let restoring = shared.entries().get(name).is_some_and(|entry| entry.restoring);
     let database =
         shared.database(name).filter(|_| restoring).ok_or_else(|| not_restoring(name))?;
     if shared.left(name).is_some() && !shared.faults.get().dropped_copies_join_links {
         return Err(lacks_log(name));
     }
+    let question =
+        super::transport::Frame::HasLog { database: name.into(), forks: database.forks() };
+    super::restored::ask(link, name, question).await?;
     super::sides::take_in(shared, link, &database)?;
     // The other side learns of it in a new session.
     link.state().again += 1;

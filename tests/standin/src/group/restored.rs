@@ -105,9 +105,14 @@ pub(super) async fn join(shared: &Arc<Shared>, group: &Group, name: &str) -> Sql
         lsn: redo.ok_or_else(|| Misfit::Unfinished.error(name))?.lsn,
         forks: database.forks(),
     };
+    ask(group, name, Frame::MayJoin(applicant)).await
+}
+
+/// Sends a question about a copy to the primary, and waits for its verdict.
+pub(super) async fn ask(group: &Group, name: &str, question: Frame) -> SqlResult<()> {
     let mut changes = group.changes();
     group.state().verdicts.remove(name);
-    group.state().untold.push(Frame::MayJoin(applicant));
+    group.state().untold.push(question);
     group.touch();
     let answer = async {
         loop {
@@ -150,6 +155,11 @@ impl Following<'_> {
         name: String,
         verdict: Result<(), Misfit>,
     ) -> io::Result<Vec<Frame>> {
+        if self.group.distributed {
+            self.group.state().verdicts.insert(name, verdict);
+            self.group.touch();
+            return Ok(vec![]);
+        }
         let id = self.take(|state| Ok(state.copy.config.databases.get(&name).map(|own| own.id)))?;
         let waits = self.shared.entries().get(&name).is_some_and(|entry| entry.redo.is_some());
         if id.is_none() || !waits || self.shared.is_claimed(&name) {

@@ -338,6 +338,12 @@ impl Serving<'_> {
                     .map_err(io::Error::other)?;
                 super::backups::tell(&self.shared, &database);
             }
+            Frame::HasLog { database, forks } => {
+                let common = self.shared.database(&database).and_then(|own| own.common(&forks));
+                let verdict = common.map(drop).ok_or(super::restored::Misfit::LacksLog);
+                let limit = self.limit();
+                send_within(&mut self.writer, &Frame::Verdict { database, verdict }, limit).await?;
+            }
             Frame::MayJoin(copy) => {
                 let verdict = super::restored::judge(&self.shared, &copy);
                 let answer = Frame::Verdict { database: copy.database, verdict };

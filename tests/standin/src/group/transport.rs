@@ -133,6 +133,8 @@ pub enum Frame {
     Granted,
     /// A restored copy wants to join.
     MayJoin(super::restored::Applicant),
+    /// A forwarder asks whether the primary still has the log that follows that of a copy.
+    HasLog { database: String, forks: Vec<(u64, u64)> },
     /// The answer of the primary.
     Verdict { database: String, verdict: Result<(), super::restored::Misfit> },
     /// The secondary refuses the image.
