@@ -278,7 +278,7 @@ fn keeps_the_fence(observation: &Observation, step: &Step) -> Result<(), &'stati
             Err("a fence that is closed is opened")
         }
         Step::SetFence { fence: Some(fence), .. }
-            if fence.state == FenceState::Kept && observation.has_lasting_fence() =>
+            if fence.state == FenceState::Kept && (kept || observation.has_lasting_fence()) =>
         {
             Ok(())
         }

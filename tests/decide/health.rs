@@ -9,7 +9,7 @@ use quorate_policy::{
         observation::{Facts, Failing, Probe, Replica, ServerHealth, Unasked},
         report::{Condition, report},
     },
-    model::{FailoverMode, Management, condition::ConditionType},
+    model::{FailoverMode, Management, condition::ConditionType, election::PrimaryRestart},
 };
 use std::time::Duration;
 
@@ -80,6 +80,23 @@ fn each_level_includes_those_before_it() {
     }
 }
 
+fn hung_after_a_restart(observation: &mut Observation) {
+    hung(observation);
+    let restart = PrimaryRestart { pod: "an earlier pod".into(), at: observation.at / 1_000 };
+    observation.record.as_mut().unwrap().restarted = Some(restart);
+}
+
+#[test]
+fn the_status_says_once_that_a_hung_primary_is_restarted() {
+    let mut observation = healthy();
+    hung(&mut observation);
+    replica(&mut observation, 2).probe = Probe::silent("down");
+    assert!(decide(&observation).steps().any(|step| *step == Step::DeletePod(name("orders-0"))));
+    let message = condition(&observation, ConditionType::Available).unwrap().message;
+    assert_eq!(message.matches("its pod is restarted").count(), 1, "{message}");
+    assert!(!message.contains("To fix"), "{message}");
+}
+
 #[test]
 fn a_primary_that_stays_says_why() {
     let lagging: Change = |it| {
@@ -114,8 +131,8 @@ fn a_primary_that_stays_says_why() {
             |it| it.record.as_mut().unwrap().cause.unhealthy = Some("earlier".into()),
             "(earlier)",
         ),
-        (hung, lagging, "no secondary"),
-        (hung, |it| replica(it, 2).probe = Probe::silent("down"), "too few voters"),
+        (hung_after_a_restart, lagging, "no secondary is known"),
+        (hung_after_a_restart, |it| replica(it, 2).probe = Probe::silent("down"), "too few voters"),
         (hung, |it| it.log_unchanged_for = Duration::from_secs(59), "is connected to it"),
     ];
     for (symptom, obstacle, words) in table {

@@ -305,10 +305,10 @@ async fn another_attempt_keeps_a_stage_that_has_rows_which_production_has_lost()
         assert!(!rows.unwrap()[0].is_empty());
     };
     stage.put_back(&snapshot);
-    correct(&stage);
-    keeps("only copy").await;
     stage.starts_from_its_snapshot().await;
     stage.until("Ready", seconds(400), Stage::is_ready).await;
+    correct(&stage);
+    keeps("only copy").await;
     let dba = stage.connection("person", "orders-rw.shop.svc").in_master();
     dba.run("ALTER AVAILABILITY GROUP [orders] REMOVE DATABASE [orders]; DROP DATABASE [orders];")
         .await

@@ -153,6 +153,9 @@ fn a_pod_never_gets_an_older_major_version_whoever_restarts_it() {
         observation.replicas.values_mut().for_each(|replica| replica.pod.node = Some("n1".into()));
         observation.update.image = [("n1".to_owned(), works)].into();
         observation.group.update.mode = mode;
+        let holds_drains = Step::SetReadiness { replica: name("orders-1"), ready: false };
+        assert!(decide::decide(&observation).steps().any(|step| *step == holds_drains));
+        observation.replicas.get_mut(&name("orders-1")).unwrap().pod.gate = Some(false);
         assert_eq!(next(&observation), "UpdateBlocked", "{}", decide::decide(&observation).message);
         assert!(decide::decide(&observation).message.contains("cannot open its system databases"));
     }

@@ -64,7 +64,7 @@ pub fn remedies(view: &View<'_>, reason: Reason, available: Reason) -> Option<Ve
                 {
                     fail_over()
                 }
-                KeptPrimary::Early(_) | KeptPrimary::TooSoon => vec![],
+                KeptPrimary::Early(_) | KeptPrimary::TooSoon | KeptPrimary::Restarts => vec![],
                 _ => for_kept_primary(view),
             }
         }

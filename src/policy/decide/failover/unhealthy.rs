@@ -49,35 +49,36 @@ pub fn replace(view: &View<'_>) -> Option<Plan> {
 /// Restarts a primary that answers nothing while no secondary can take over, if the voters then
 /// suffice to elect it again. To that election the restart is a crash.
 pub fn restart_hung(view: &View<'_>) -> Option<Plan> {
-    let observation = view.observation;
     let primary = view.record.primary();
-    let symptom = symptom(observation, primary)?;
-    let has_no_successor = matches!(
-        obstacle(view, &symptom)?,
-        KeptPrimary::TooFewVoters(_) | KeptPrimary::NoSuccessor
-    );
-    let is_electable = view.quorum().is_met_by(view.voting().into_iter().chain([primary]));
+    let symptom = symptom(view.observation, primary)?;
+    let KeptPrimary::Restarts = obstacle(view, &symptom)? else { return None };
     let pod = &view.replica(primary)?.pod;
     let uid = pod.uid.as_ref().filter(|_| !pod.deleting)?;
-    let last = view.record.restarted.as_ref();
-    // The operator may have ended between the record and the deletion.
-    let is_recorded = last.is_some_and(|last| last.pod == *uid);
-    let has_cooled_down =
-        last.is_none_or(|last| observation.since(last.at) >= HEALTH_FAILOVER_COOLDOWN_PERIOD);
-    let is_due = symptom.level == HealthCheckLevel::Unresponsive
-        && has_no_successor
-        && is_electable
-        && (is_recorded || has_cooled_down);
-    if !is_due {
-        return None;
-    }
-    let message =
-        format!("{}, and no secondary can take over; restarting its pod", symptom.message);
-    let restarted = Some(PrimaryRestart { pod: uid.clone(), at: observation.at / 1_000 });
+    let message = format!("{}; {}", symptom.message, KeptPrimary::Restarts);
+    let restarted = Some(PrimaryRestart { pod: uid.clone(), at: view.observation.at / 1_000 });
     let record = Election { restarted, ..view.record.clone() };
     let plan = Plan::new(Reason::PrimaryUnhealthy, message.clone());
-    let plan = if is_recorded { plan } else { plan.record(record) };
+    let plan = if is_restart_recorded(view) { plan } else { plan.record(record) };
     Some(plan.wave(Step::restart(primary, message)))
+}
+
+/// The operator may have ended between the record and the deletion of the pod.
+fn is_restart_recorded(view: &View<'_>) -> bool {
+    let uid = view.replica(view.record.primary()).and_then(|replica| replica.pod.uid.as_ref());
+    view.record.restarted.as_ref().is_some_and(|last| Some(&last.pod) == uid)
+}
+
+fn needs_restart(view: &View<'_>, symptom: &Symptom) -> bool {
+    let voting = view.voting().into_iter().chain([view.record.primary()]);
+    let last = view.record.restarted.as_ref();
+    let has_cooled_down =
+        last.is_none_or(|last| view.observation.since(last.at) >= HEALTH_FAILOVER_COOLDOWN_PERIOD);
+    let has_no_successor = !has_successor(view);
+    let is_electable = view.quorum().is_met_by(voting);
+    symptom.level == HealthCheckLevel::Unresponsive
+        && has_no_successor
+        && is_electable
+        && (is_restart_recorded(view) || has_cooled_down)
 }
 
 /// What is wrong with a settled primary, and why it has not been replaced.
@@ -110,6 +111,8 @@ pub enum KeptPrimary<'a> {
     Repeated(&'a str),
     #[error("a failover is due if this lasts {0} s")]
     Early(u64),
+    #[error("no secondary can take over, so its pod is restarted")]
+    Restarts,
     #[error("{STAYS} too few voters are reachable: {0}")]
     TooFewVoters(String),
     #[error("{STAYS} no secondary is known to be healthy and synchronized")]
@@ -144,6 +147,8 @@ fn obstacle<'a>(view: &View<'a>, symptom: &Symptom) -> Option<KeptPrimary<'a>> {
         _ if view.is_manual() => KeptPrimary::Manual(failover.mode),
         Some(earlier) => KeptPrimary::Repeated(earlier),
         None if is_early => KeptPrimary::Early(check.timeout.as_secs()),
+        None if needs_restart(view, symptom) => KeptPrimary::Restarts,
+        None if view.voter_names().len() == 1 => KeptPrimary::NoSuccessor,
         None if !view.enough_answer() => KeptPrimary::TooFewVoters(view.count_in_words()),
         None if successors(view).next().is_none() => KeptPrimary::NoSuccessor,
         None if is_soon => KeptPrimary::TooSoon,

@@ -158,7 +158,7 @@ reasons! {
     PrimaryUnhealthy: Warning [YieldsUpdate],
         "The primary reports a system error, or accepts connections but hangs.",
         "Fails over without data loss, if `spec.failover` allows and a secondary is healthy and \
-         synchronized.",
+         synchronized. Restarts a primary that hangs while no secondary can take over.",
         "Read its error log. If it stays primary, the message says why.";
     TooFewAnswers: Blocked [],
         "There is no primary, and too few voters are reachable to elect one.",
@@ -415,7 +415,7 @@ reasons! {
          good copy, switch to it with a Planned `Failover`.";
     NameTaken: Stalled [],
         "An unrelated object has a name that the group needs, or a later version has its users.",
-        "Leaves it untouched.",
+        "Leaves the object untouched. Beside a later version, the group takes no clients.",
         "Give the group another name, or do what the message says.";
     NewVersionUnknown: Note [Announced],
         "The group is new, and another one that names it in `spec.stageOf` has not started yet.",
