@@ -15,7 +15,7 @@ fn pod(stage: &Stage, name: &str) -> Value {
 #[test]
 fn replicas_that_were_scaled_away_are_seeded_again_after_log_backups() {
     budget(200_000);
-    for fewer in 1..=2 {
+    for (fewer, joins_late) in [(1, false), (1, true), (2, false)] {
         in_a_world_of_its_own(async {
             let (stage, _bucket) = recovery::protected(recovery::setup(12_230)).await;
             let client = stage.client(1, seconds(2));
@@ -23,6 +23,11 @@ fn replicas_that_were_scaled_away_are_seeded_again_after_log_backups() {
             stage.until("fewer pods", seconds(300), |it| pod(it, "orders-2").is_null()).await;
             stage.pass(seconds(120)).await;
             stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
+            if joins_late {
+                stage.host.door().refuse("SET HADR AVAILABILITY GROUP");
+                stage.pass(seconds(40)).await;
+                stage.host.door().refuse(None);
+            }
             stage.until("three", seconds(300), |it| it.group()["status"]["synced"] == "2/2").await;
             client.stop().await;
             stage.becomes_ready().await;
