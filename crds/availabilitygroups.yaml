@@ -5777,6 +5777,10 @@ spec:
                         description: The time, in Unix seconds.
                         format: int64
                         type: integer
+                      backedUp:
+                        description: The time up to which the backups had the commits then, in Unix seconds.
+                        format: int64
+                        type: integer
                       log:
                         description: Hash of the positions at which the logs of its databases end.
                         type: string

@@ -99,9 +99,17 @@ impl View<'_> {
     fn progress(&self, own: &GroupFacts) -> PrimaryProgress {
         let ends = own.databases.values().filter_map(|database| database.end_of_log.as_deref());
         let log = hash(&list(ends).unwrap_or_default());
-        let now = PrimaryProgress { number: own.number.0, log, at: self.observation.at / 1_000 };
+        let now = PrimaryProgress {
+            number: own.number.0,
+            log,
+            at: self.observation.at / 1_000,
+            backed_up: self.observation.backups.saved_until(),
+        };
         let is_current = |before: &PrimaryProgress| {
-            let is_recent = before.at.abs_diff(now.at) < LOG_INTERVAL.as_secs();
+            // A volume from before a log backup is then known by its record, without the store.
+            let is_backed_up_since = now.backed_up > before.backed_up;
+            let is_recent =
+                before.at.abs_diff(now.at) < LOG_INTERVAL.as_secs() && !is_backed_up_since;
             before.number == now.number && (before.log == now.log || is_recent)
         };
         self.record.progress.clone().filter(is_current).unwrap_or(now)

@@ -54,6 +54,6 @@ pub const NEW_PRIMARY_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// After this time, the instance of a deleted pod has long stopped serving.
 pub const POD_DELETION_TIMEOUT: Duration = Duration::from_secs(150);
 
-/// While only the log grows, the record changes this often. Each time costs two writes of the
-/// status.
+/// While only the log grows, the record changes this often, and after each log backup. Each time
+/// costs two writes of the status.
 pub const LOG_INTERVAL: Duration = Duration::from_mins(5);

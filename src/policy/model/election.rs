@@ -197,6 +197,9 @@ pub struct PrimaryProgress {
     pub log: String,
     /// The time, in Unix seconds.
     pub at: i64,
+    /// The time up to which the backups had the commits then, in Unix seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backed_up: Option<i64>,
 }
 
 /// What a user accepted with a forced failover, and what was known at that time.

@@ -117,7 +117,7 @@ async fn goes_back_to_a_snapshot(seed: u64, is_applied_again: bool, failovers: &
     stage.put_back(&snapshot);
     let old = bucket.keys();
     stage.apply();
-    stage.starts_from_its_snapshot().await;
+    stage.gives_up_later_commits().await;
     stage.until("Ready", seconds(400), Stage::is_ready).await;
     let (_, rows) = write(&stage, 3).await;
     stage.pass(SAVED).await;

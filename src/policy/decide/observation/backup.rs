@@ -51,6 +51,15 @@ impl BackupFacts {
     pub fn report(&self, database: &DatabaseName) -> Option<&BackupReport> {
         self.reports.get(database).map(|row| &row.report)
     }
+
+    /// The time of the newest log backup of any database, in Unix seconds.
+    pub fn saved_until(&self) -> Option<i64> {
+        let ends = self.reports.values().filter_map(|row| match &row.report {
+            BackupReport::Protection(coverage) => coverage.to,
+            BackupReport::Restoring { .. } => None,
+        });
+        ends.max().map(|time| time.as_second())
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

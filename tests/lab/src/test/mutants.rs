@@ -494,6 +494,13 @@ const MUTANTS: &[Mutant] = &[
         to: "&& has_no_successor && !REMOVED",
         story: "a_hung_primary_without_a_successor_is_restarted",
     },
+    Mutant {
+        without: "changing the record after a log backup",
+        file: "src/policy/decide/reverted.rs",
+        from: "&& !is_backed_up_since",
+        to: "&& (!is_backed_up_since || REMOVED)",
+        story: "what_a_snapshot_lacks_can_be_restored_after_the_volumes_went_back",
+    },
 ];
 
 /// Whether this test has to run before a merge, because it kills a mutant.
