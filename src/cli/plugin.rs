@@ -239,7 +239,7 @@ pub enum PluginCommand {
         #[arg(long, value_name = "POD", conflicts_with = "read")]
         on: Option<String>,
         /// The database in which the session begins; defaults to the group's database, and with --on to master
-        #[arg(short, long, value_name = "NAME")]
+        #[arg(short, long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
         database: Option<String>,
         /// T-SQL to run; by default sqlcmd reads standard input. Pipe statements that contain a
         /// password: arguments appear in process lists and the cluster's audit log

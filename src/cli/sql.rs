@@ -2,7 +2,8 @@
 //! administrator of that instance.
 
 use super::{
-    KubeSession, cluster::Cluster, exit::print_progress, names::main_database, status::replica,
+    KubeSession, cluster::Cluster, exit::print_progress, names::main_database, screen::shell_word,
+    status::replica,
 };
 use crate::{
     api::{
@@ -13,11 +14,12 @@ use crate::{
     model::{SecondaryConnections, status::ReplicaStatus},
     resources,
     sql::{Secret, password_on, statement::name},
+    text,
 };
 use k8s_openapi::{api::core::v1, jiff::Timestamp};
 use kube::ResourceExt as _;
 use std::{
-    io::{self, IsTerminal as _, Write as _, stdin, stdout},
+    io::{self, IsTerminal as _, Read, Write as _, stdin, stdout},
     process::Stdio,
 };
 
@@ -109,7 +111,11 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
     let takes_readers = has_readable_secondaries(&status);
     let to_read = match &status.primary {
         _ if takes_readers => "To read, add --read".into(),
-        Some(primary) => format!("To read on the primary, add --on {primary}"),
+        Some(primary) => {
+            let database = main_database(group).map(|(name, _)| shell_word(name));
+            let database = database.map(|it| format!(" --database {it}")).unwrap_or_default();
+            format!("To read on the primary, use --on {primary}{database} without --read")
+        }
         None => "To read on a replica, name it with --on".into(),
     };
     if read && !takes_readers {
@@ -172,6 +178,8 @@ pub fn run(
     read: bool,
     query: Option<&str>,
 ) -> Result<bool, String> {
+    let is_piped = query.is_none() && !stdin().is_terminal();
+    let script = is_piped.then(|| whole_script(stdin())).transpose()?;
     let pipe = format!("/tmp/quorate-{}-{}", std::process::id(), Timestamp::now().as_millisecond());
     let exec = |flags: &[&str], script: &str| {
         let mut command = cluster.kubectl(&place.namespace);
@@ -199,13 +207,29 @@ pub fn run(
         None if typed => &["--stdin", "--tty"],
         None => &["--stdin"],
     };
-    let ended = exec(flags, TAKE)
+    let sqlcmd = exec(flags, TAKE)
         .args(arguments(read, typed, &place.database, query))
-        .status()
-        .map_err(absent);
+        .stdin(if is_piped { Stdio::piped() } else { Stdio::inherit() })
+        .spawn();
+    let ended = sqlcmd.map_err(absent).and_then(|mut sqlcmd| {
+        // If this fails, sqlcmd has ended at an error, which it has printed.
+        let _ = sqlcmd.stdin.take().zip(script).map(|(mut to, it)| to.write_all(it.as_bytes()));
+        sqlcmd.wait().map_err(absent)
+    });
     let _ = giver.kill();
     let _ = giver.wait();
     Ok(ended?.success())
+}
+
+/// A piped script as `sqlcmd` needs it. That reads only UTF-8 without a byte order mark, and drops
+/// a last line without a line break: `DELETE` would run without its `WHERE`.
+fn whole_script(mut input: impl Read) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes).map_err(|error| format!("cannot read the script: {error}"))?;
+    let script = text::unicode(&bytes).ok_or(
+        "nothing was run: the script is neither UTF-8 nor UTF-16. To fix: save it as UTF-8",
+    )?;
+    Ok(format!("{script}\nGO\n"))
 }
 
 /// The arguments of `sqlcmd`. Unless a person types, it ends at the first error.
@@ -244,6 +268,17 @@ mod tests {
         assert_eq!(String::from_utf8_lossy(&output.stdout), "pa55\n");
         giver.wait().unwrap();
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_piped_script_arrives_with_its_last_line_however_it_was_saved() {
+        let script = "DELETE FROM t\r\nWHERE name = N'\u{e4}\tb';";
+        let marked = format!("\u{feff}{script}");
+        let utf16: Vec<_> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [script.as_bytes(), marked.as_bytes(), &utf16] {
+            assert_eq!(whole_script(saved).unwrap(), format!("{script}\nGO\n"));
+        }
+        assert!(whole_script(&b"SELECT 'caf\xe9'"[..]).unwrap_err().contains("save it as UTF-8"));
     }
 
     #[test]

@@ -331,7 +331,7 @@ async fn a_fenced_group_names_a_way_to_read_that_it_has() {
     assert!(refusal(3, "All", false).ends_with("add --read"));
     for (replicas, connections) in [(1, "All"), (2, "No")] {
         for read in [false, true] {
-            assert!(refusal(replicas, connections, read).ends_with("add --on orders-0"));
+            assert!(refusal(replicas, connections, read).contains("use --on orders-0"));
         }
     }
 }
