@@ -214,7 +214,7 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, Str
             point_in_time: at.map(|at| at.to_string()),
             or_create: None,
         };
-        return manifest(&group, &into, from);
+        return manifest(&group, &into, from, at);
     };
     let known = group
         .status

@@ -19,6 +19,7 @@ use crate::{
     model::condition::ConditionType,
     resources::GROUP,
 };
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use serde_json::json;
 
@@ -27,11 +28,13 @@ pub(super) fn manifest(
     group: &AvailabilityGroup,
     name: &str,
     from: RestoreFrom,
+    at: Option<Timestamp>,
 ) -> Result<Output, String> {
     let (mut made, mut notes) =
         if name == group.name_any() { in_its_place(group)? } else { beside(group, name)? };
     made.metadata.namespace = group.namespace();
-    if from.point_in_time.is_some() {
+    if let Some(at) = at {
+        notes.extend(doubt_about(group, at, from.line.as_deref())?);
         notes.push("Remove from spec.databases each one that did not exist at that time.".into());
     }
     let spec = &mut made.spec;
@@ -48,6 +51,42 @@ pub(super) fn manifest(
     spec.databases.iter_mut().for_each(|database| database.management = None);
     let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
     Ok(Output::Document(comments(&notes) + &text))
+}
+
+/// What the status has against a restore to `at`. An error: the backups do not have that time.
+fn doubt_about(
+    group: &AvailabilityGroup,
+    at: Timestamp,
+    line: Option<&str>,
+) -> Result<Option<String>, String> {
+    let name = group.name_any();
+    let status = group.status.clone().unwrap_or_default();
+    let backup = status.backup.unwrap_or_default();
+    if line != backup.line.as_deref() {
+        return Ok(None);
+    }
+    let check = "Before you delete anything, run this command with --print-sql instead of --into";
+    if let Some(hole) = backup.holes.iter().find(|hole| hole.from.0 < at && at < hole.to.0) {
+        return Err(format!(
+            "the backups of {} have a gap from {} to {}; choose a time outside it",
+            hole.database, hole.from.0, hole.to.0
+        ));
+    }
+    // The backups of earlier versions are listed only once an hour.
+    let is_listed =
+        group.spec.stage_of.is_none() || backup.lines.iter().any(|it| it.group.is_some());
+    let Some(own) = backup.recoverable_from.as_ref().filter(|_| is_listed) else {
+        return Ok(Some(format!(
+            "The status of {name} does not say what can be restored. {check}."
+        )));
+    };
+    let first = backup.lines.iter().filter_map(|line| line.from.as_ref()).fold(own, Ord::min).0;
+    match status.databases.len() {
+        _ if at >= first => Ok(None),
+        // One of several databases may be younger than the backups of the others.
+        2.. => Ok(Some(format!("Not all databases have backups from before {first}. {check}."))),
+        _ => Err(format!("{name} cannot be restored to {at}: its backups begin at {first}")),
+    }
 }
 
 /// A second group. It has neither the addresses, certificates and connection Secrets of the

@@ -44,7 +44,10 @@ async fn a_lost_table_comes_back_beside_the_living_database() {
     };
     let ask = |into| restore(person(&stage), wanted(into));
     assert!(ask("ORDERS").await.unwrap_err().contains("never overwrites"));
-    let too_early = Wanted { at: Some(jiff::Timestamp::UNIX_EPOCH), ..wanted("before") };
+    let epoch = Some(jiff::Timestamp::UNIX_EPOCH);
+    let in_its_place = Wanted { at: epoch, database: None, ..wanted("orders") };
+    assert!(restore(person(&stage), in_its_place).await.unwrap_err().contains("backups begin at"));
+    let too_early = Wanted { at: epoch, ..wanted("before") };
     assert!(restore(person(&stage), too_early).await.unwrap_err().contains("its backups begin at"));
     stage.until("the slip is taken back", seconds(20), Stage::is_ready).await;
     let told = tokio::time::timeout(seconds(120), ask("before")).await;
