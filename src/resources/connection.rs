@@ -116,6 +116,12 @@ pub fn has_readable_secondary(group: &Group) -> bool {
     group.data_replicas() > 1 && group.secondary_connections != SecondaryConnections::No
 }
 
+/// Whether a Secret has the primary's Service for readers, too.
+pub fn sends_readers_to_primary(secret: &Secret) -> bool {
+    let value = |key| secret.data.as_ref()?.get(key);
+    value("host").is_some() && value("host") == value("read-only-host")
+}
+
 /// `services` is the name of the Services to which it leads.
 pub fn secret(
     group: &Group,
@@ -123,11 +129,12 @@ pub fn secret(
     (login, wanted): (&LoginName, &ConnectionSecret),
     password: &str,
     authorities: &str,
+    reads_from_secondary: bool,
 ) -> Value {
     let [host, read_only] = services
         .client_services()
         .map(|it| group.for_clients(&format!("{it}.{}.svc", group.namespace)));
-    let (read_only, read_only_port) = match has_readable_secondary(group) {
+    let (read_only, read_only_port) = match reads_from_secondary {
         true => (read_only, group.pods.read_only.port()),
         false => (host.clone(), group.pods.read_write.port()),
     };

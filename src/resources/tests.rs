@@ -355,7 +355,8 @@ fn windows_pods_get_whole_host_names() {
         [(false, "orders-rw.shop.svc"), (true, "orders-rw.shop.svc.cluster.local")]
     {
         group.pods.full_host_names = is_full;
-        let secret = super::connection::secret(&group, &group.name, (&login, &wanted), "", "");
+        let secret =
+            super::connection::secret(&group, &group.name, (&login, &wanted), "", "", true);
         assert_eq!(secret["data"]["host"], json!(k8s_openapi::ByteString(host.into())));
         assert!(super::hosts(&group).contains(&host.into()));
     }

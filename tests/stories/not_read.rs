@@ -163,3 +163,18 @@ fn readers_are_sent_to_a_host_that_takes_them() {
         });
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn readers_stay_on_the_primary_until_a_new_secondary_takes_them() {
+    let stage = Stage::ready(with_login(Setup::new(12_204), 1)).await;
+    let value =
+        |key| String::from_utf8(stage.host.secret("shop", "shop-db", key).unwrap()).unwrap();
+    stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
+    for _ in 0..120 {
+        let reader =
+            stage.connection_as("reader", &value("read-only-host"), "shop", &value("password"));
+        reader.run("SELECT 1").await.unwrap();
+        stage.pass(seconds(1)).await;
+    }
+    assert_eq!(value("read-only-host"), "orders-ro.shop.svc");
+}

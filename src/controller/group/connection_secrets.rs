@@ -94,6 +94,7 @@ impl Reader for ConnectionSecrets {
             self.inputs = inputs;
             self.outdated = Background::default();
         }
+        let has_readers = !observation.routed.readable.is_empty();
         let writer = LazyLock::new(|| {
             Arc::new(SecretWriter {
                 kube: shared.kube.clone(),
@@ -106,6 +107,7 @@ impl Reader for ConnectionSecrets {
                 has_users,
                 is_stage,
                 lacks_host,
+                has_readers,
                 former: unused,
             })
         });
@@ -232,6 +234,8 @@ pub struct SecretWriter {
     is_stage: bool,
     /// Whether it is not known yet to which Service the Secrets have to lead.
     lacks_host: bool,
+    /// Whether Service `-ro` has an endpoint now.
+    has_readers: bool,
     /// The connection Secrets that have left the spec.
     former: BTreeSet<String>,
 }
@@ -279,7 +283,7 @@ impl SecretWriter {
             return Ok(());
         };
         if let Some(password) = self.password_to_follow(login, secret, live.as_ref()).await? {
-            wanted = self.content(login, secret, &password);
+            wanted = self.content(login, secret, live.as_ref(), &password);
         }
         self.kube.apply_over(&wanted, live.as_ref()).await
     }
@@ -307,12 +311,22 @@ impl SecretWriter {
 
     /// A group that only holds the Services of a new name until its upgrade switches puts that name
     /// into the Secrets that move with the users, and into no other.
-    fn content(&self, login: &Login, secret: &ConnectionSecret, password: &str) -> Value {
+    fn content(
+        &self,
+        login: &Login,
+        secret: &ConnectionSecret,
+        live: Option<&Secret>,
+        password: &str,
+    ) -> Value {
         let moves = self.group.database_name().is_some()
             || self.groups.iter().any(|other| other.connections.contains(&secret.name));
         let services = if moves { &self.services } else { &self.group.name };
         let login = (&login.name, secret);
-        connection::secret(&self.group, services, login, password, &self.authorities)
+        // In a group that grows from one replica, readers stay until a secondary takes them.
+        let are_on_primary = live.is_some_and(connection::sends_readers_to_primary);
+        let to_secondary = connection::has_readable_secondary(&self.group)
+            && (self.has_readers || !are_on_primary);
+        connection::secret(&self.group, services, login, password, &self.authorities, to_secondary)
     }
 
     /// The connection Secret that this login had under another name.
@@ -367,7 +381,7 @@ impl SecretWriter {
         let present = present.filter(|it| !it.is_empty());
         let given = self.access.logins.get(&login.name).map(|it| it.reveal());
         let is_accepted = self.accepted.contains(&login.name);
-        let with = |password: &str| self.content(login, secret, password);
+        let with = |password: &str| self.content(login, secret, live, password);
         // The Secret keeps the old password until the primary has accepted the new one, because SQL
         // Server may refuse the new password.
         if login.password_secret.0 != secret.name {
