@@ -46,7 +46,8 @@ pub fn read(
 ) -> Result<Migrations, String> {
     let sources = sources(folder)?;
     let key = |name: &String| {
-        let source = sources.iter().find(|it| it.path == folder.join(name));
+        let source =
+            sources.iter().find(|it| it.path == folder.join(name) || it.path == Path::new(name));
         source.map_or(name, |it| &it.key).clone()
     };
     let mut files = BTreeMap::new();
@@ -277,6 +278,9 @@ mod tests {
             (&[("1.1/1.sql", one), ("1.1/Undo Scripts/2.sql", one)], "may undo"),
             (&[("1_a/migration.sql", one), ("1_a/down.sql", one)], "may undo"),
             (&[("1.1/1.sql", one), ("1.2/2.sql", one), ("1.2/3_fill.py", one)], "only SQL"),
+            (&[("V1__a.sql", one), ("V2__b.sql.txt", one)], "looks like a migration"),
+            (&[("1_a.sql", one), ("2_b.sql ", one)], "looks like a migration"),
+            (&[("1/1_a.sql", one), ("2/2_b.prc", one)], "looks like a migration"),
             (&[("V1__a.sql", one), ("flyway.conf", one)], "decide what Flyway runs"),
             (&[("1.sql", b"SELECT $(missing);")], "missing"),
             (&[("1.sql", b"DROP VIEW v;\nCREATE VIEW v AS SELECT 1 AS n;")], "put GO on a line"),

@@ -11,6 +11,8 @@ use version::{LIST, Number, number, sorted, stem};
 
 /// Endings of migrations that are programs.
 const PROGRAMS: [&str; 9] = ["bash", "bat", "cmd", "cs", "go", "java", "ps1", "py", "sh"];
+/// Other endings under which T-SQL is saved.
+const SQL_ENDINGS: [&str; 8] = ["ddl", "prc", "sql_", "tab", "trg", "tsql", "udf", "viw"];
 
 /// The names of `*.sql` files in the order in which they run, without those that do not. Errors: a
 /// sentence for each name whose meaning is in doubt.
@@ -29,6 +31,11 @@ pub fn other_file(name: &str, bytes: &[u8]) -> Option<String> {
     let lower = name.to_ascii_lowercase();
     let (stem, ending) = lower.rsplit_once('.')?;
     let is_migration = stem.starts_with(|c: char| c.is_ascii_digit()) || stem.contains("__");
+    if is_migration && (SQL_ENDINGS.contains(&ending) || lower.ends_with(".sql.txt")) {
+        return Some(format!(
+            "{name}: it looks like a migration, but only *.sql files run: rename it, or {LIST}"
+        ));
+    }
     let (what, tool) = match ending {
         "conf" if stem.ends_with(".sql") && !flyway::is_harmless(bytes) => {
             ("its settings decide whether and how Flyway runs a migration", "Flyway")
