@@ -1,10 +1,10 @@
 //! Commands that change one field of a group's spec: `kubectl quorate pause`, `resume`, `restart`,
 //! `hibernate` and `wake`.
 
-use super::{KubeSession, session::in_words};
+use super::{KubeSession, names, session::in_words};
 use crate::{
     api::{AvailabilityGroup, Kind, to_yaml},
-    model::update::UpdateMode,
+    model::{GroupRole, update::UpdateMode},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::ObjectMeta, jiff::Timestamp};
 use kube::{
@@ -20,10 +20,12 @@ const MANAGER: &str = "kubectl-quorate";
 pub async fn pause(session: KubeSession, name: &str, paused: bool) -> Result<String, String> {
     let group: AvailabilityGroup = session.find(name).await?;
     change(&session, &group, json!({ "paused": paused })).await?;
+    // The plain name of a retired group also means the version that has its users.
+    let kind = if names::role(&group) == Some(GroupRole::Retired) { "ag/" } else { "" };
     Ok(match paused {
         true => format!(
             "{name} is paused: Quorate will not manage it or fail it over. To resume: kubectl \
-             quorate resume {name} -n {}",
+             quorate resume {kind}{name} -n {}",
             session.namespace
         ),
         false => format!("{name} is resumed: Quorate manages it again"),

@@ -12,10 +12,14 @@ use crate::{
         condition::is_true,
         v1alpha1::rolling_upgrade::{ApprovalMode, DEFAULT_READ_ONLY_SECONDS},
     },
-    decide::{diagnose::list, observation::upgrade::UpgradeStep, upgrade::Reason},
+    decide::{
+        diagnose::list,
+        observation::upgrade::UpgradeStep,
+        upgrade::{ONLY_COPIES, Reason},
+    },
     model::{condition::ConditionType, upgrade::Approval},
 };
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::ResourceExt as _;
 use strum::VariantArray as _;
 
@@ -69,11 +73,19 @@ pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
     if let Some(time) = read_only_time(upgrade, now) {
         line(if status.downtime { "Downtime" } else { "Read-only" }, &time);
     }
+    if let Some(kept) = only_copies(upgrade) {
+        line("Old version", &kept.message);
+    }
     match your_turn(upgrade) {
         Some(what) => line("Your turn", &what),
         None => line("Quorate's turn", "nothing to do but wait"),
     }
     out
+}
+
+/// `SafeToRetire`, while only the old version has some data, or may have.
+fn only_copies(upgrade: &RollingUpgrade) -> Option<&Condition> {
+    condition(upgrade, ConditionType::SafeToRetire).filter(|it| it.reason == ONLY_COPIES)
 }
 
 /// The same in one paragraph.
@@ -142,6 +154,9 @@ fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
         }
         (UpgradeStep::RolledBack, Reason::Emptying) => return None,
         _ if holds(ConditionType::Stalled) => return reason.remedy().map(Into::into),
+        _ if only_copies(upgrade).is_some() => {
+            format!("see what only the old version has, or may have: {}", command("retire"))
+        }
         _ => return holds(ConditionType::SafeToRetire).then(|| command("retire")),
     };
     Some(if follows(upgrade) { "see this upgrade in the leading region".into() } else { what })

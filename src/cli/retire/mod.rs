@@ -50,7 +50,10 @@ pub async fn retire(
     }
     let groups = names::all::<AvailabilityGroup>(&session).await?;
     let old = oldest_version(&online, &groups).ok_or_else(|| {
-        format!("{name} has no spec.stageOf, so no version is known that it has replaced")
+        format!(
+            "{name} has no spec.stageOf, so no version is known that it has replaced. If an \
+ upgrade is under way, wait until it has succeeded"
+        )
     })?;
     let old_group = groups.iter().find(|group| group.name_any() == old);
     let upgrades = upgrades_unless_needed(&session, name, old).await?;

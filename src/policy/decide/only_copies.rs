@@ -76,7 +76,9 @@ pub fn of(observation: &Observation) -> Search {
         copies.unknown.extend(unread_logs(observation));
     }
     let unused = list(volumes::unused(observation));
-    copies.unknown.extend(unused.map(|names| format!("no replica has PVC {names} mounted")));
+    copies.unknown.extend(unused.map(|names| {
+        format!("no replica has PVC {names} mounted, so a person has to check or delete it")
+    }));
     Search::Read(copies)
 }
 

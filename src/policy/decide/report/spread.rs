@@ -22,7 +22,7 @@ pub fn of(observation: &Observation) -> Option<(Reason, String)> {
                       spec.pod.requireSpread";
         (Reason::SharedNode, format!("{}: {remedy}", together.join(", ")))
     } else if let Some(zone) =
-        zones.first().filter(|_| zones.len() == 1 && observation.has_more_zones)
+        zones.first().filter(|_| pods > 1 && zones.len() == 1 && observation.has_more_zones)
     {
         let remedy = "a single point of failure. To fix: add nodes in another zone, then delete \
                       the PVC and pod of one secondary at a time, waiting for each to reseed and \
