@@ -56,8 +56,8 @@ impl Stage {
             && number(&spec["requiredSynchronizedSecondariesToCommit"]) == 0
     }
 
-    /// Checks that no operator writes anything for a minute, except one note of the log's growth.
-    /// Before that, it waits until the last failover is long enough ago for another one.
+    /// Checks that no operator writes anything for a minute, except one note of the log's growth
+    /// and one for each log backup. Before that, it waits until the last failover is long enough ago for another one.
     pub async fn rests(&self) {
         let wanted = if self.pods().len() == 1 {
             ("False", "SingleReplica")
@@ -78,7 +78,12 @@ impl Stage {
         self.pass(REST).await;
         let mut writes = self.plane.api.writes();
         writes.retain(|write| write.at >= from && !write.lease && is_operator(&write.client));
-        let is_at_rest = writes.len() <= 2 && writes.iter().all(|write| write.is_progress());
+        let backup = &self.spec()["backup"];
+        let interval =
+            backup.is_object().then(|| backup["logIntervalSeconds"].as_u64().unwrap_or(300));
+        let notes = 1 + interval.map_or(0, |interval| REST.as_secs().div_ceil(interval));
+        let is_at_rest =
+            writes.len() as u64 <= 2 * notes && writes.iter().all(|write| write.is_progress());
         self.check(is_at_rest, &format!("writes at rest: {writes:#?}"));
         self.check(self.is_ready(), "not ready any more");
     }

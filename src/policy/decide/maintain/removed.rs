@@ -106,11 +106,16 @@ pub fn id_of_copies(observation: &Observation, name: &DatabaseName) -> Option<St
 }
 
 /// Notes the replicas that `steps` remove, until they are back or their claims are gone.
-pub fn remember(view: &View<'_>, record: &mut Election, steps: &[Step]) {
+pub fn remember(
+    view: &View<'_>,
+    record: &mut Election,
+    steps: &[Step],
+    is_in_order: impl Fn(&ReplicaName) -> bool,
+) {
     if view.observation.claims.is_some() {
         // An old copy can show as joined until the primary finds that it is too old.
         let is_back = |name: &ReplicaName| {
-            let facts = view.facts(name).filter(|_| super::databases::is_in_order(view, name));
+            let facts = view.facts(name).filter(|_| is_in_order(name));
             let own = view.primary().filter(|own| own.members.contains_key(name));
             facts.zip(own).is_some_and(|(facts, own)| {
                 own.databases.keys().all(|it| facts.databases.get(it).is_none_or(|it| it.in_group))

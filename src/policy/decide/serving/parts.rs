@@ -90,7 +90,7 @@ fn members(view: &View<'_>, record: &mut Election) -> PartPlan {
     clone::allow_twin(view.observation, record);
     let mut steps = membership::steps(view, record);
     steps.extend(held_log::give_up(view).into_iter().flatten());
-    removed::remember(view, record, &steps);
+    removed::remember(view, record, &steps, |name| databases::is_in_order(view, name));
     PartPlan::work(steps)
         .waits_as(Concern::Members, Reason::ReplicasDiffer, membership::difference(view))
         .waits_as(Concern::Members, Reason::Unsupported, membership::unreadable(view).or(collation))

@@ -28,7 +28,7 @@ impl Write {
             let field =
                 change.split('=').next().and_then(|it| it.strip_prefix(".status.election."));
             field.is_some_and(|it| {
-                ["progress.at", "progress.log", "serial"].contains(&it)
+                ["progress.at", "progress.backedUp", "progress.log", "serial"].contains(&it)
                     || it.starts_with("volumes.") && it.ends_with(".serial")
             })
         };
