@@ -101,10 +101,15 @@ fn formats_only_grow_and_each_is_documented() {
     }
     // Formats 1 and 2 have recordings, and no inventory.
     let current = written(number);
-    // A trigger grows by one more case in which it refuses. Its mark and its other cases stay.
+    // A trigger grows by one more case in which it refuses. Since format 6 the permanent one always
+    // admits the backup pod, and its mark follows from its logins. All else stays.
     let has_grown = |line: &str| {
+        let line = line
+            .replace("quorate 1f201f7f7683f809", "quorate 2f96a4fdf86efcb1")
+            .replace("N'quorate_twin')", "N'quorate_backup', N'quorate_twin')");
         let start = line.strip_suffix(" ROLLBACK; END;").map(|start| format!("{start} OR "));
-        start.is_some_and(|start| current.iter().any(|now| now.starts_with(&start)))
+        current.contains(&line)
+            || start.is_some_and(|start| current.iter().any(|now| now.starts_with(&start)))
     };
     for format in 3..=number {
         let mut gone = &written(format) - &current;
