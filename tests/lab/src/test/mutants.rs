@@ -429,7 +429,7 @@ const MUTANTS: &[Mutant] = &[
         file: "src/policy/decide/reverted.rs",
         from: "Some(stored_record(view, name)) == newest",
         to: "REMOVED || Some(stored_record(view, name)) == newest",
-        story: "volumes_of_any_moments_keep_what_the_newest_one_has",
+        story: "the_newest_of_volumes_from_different_moments_wins",
     },
     Mutant {
         without: "waiting for a person if the status knows of later commits",
