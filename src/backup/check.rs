@@ -27,8 +27,7 @@ pub(super) async fn run(pod: &BackupPod, known: &KnownBackups) -> Result<JobOutc
     }
     let history = vec![(line.name.clone(), None)];
     for (database, end) in &known.ends {
-        let source = Source { database: database.clone(), moment: None, line: None, era: None };
-        if backups.of(&source, &history).await?.end(database) > *end {
+        if backups.of(&Source::latest(database), &history).await?.end(database) > *end {
             return Ok(found(written, false));
         }
     }

@@ -62,10 +62,16 @@ fn doubt_about(
     let name = group.name_any();
     let status = group.status.clone().unwrap_or_default();
     let backup = status.backup.unwrap_or_default();
-    if line != backup.line.as_deref() {
-        return Ok(None);
-    }
     let check = "Before you delete anything, run this command with --print-sql instead of --into";
+    if let Some(other) = line.filter(|line| Some(*line) != backup.line.as_deref()) {
+        let listed = backup.lines.iter().find(|line| line.name == other);
+        return match listed.and_then(|line| line.to.as_ref()) {
+            Some(end) if at > end.0 => {
+                Err(format!("line {other} cannot be restored to {at}: it ends at {}", end.0))
+            }
+            _ => Ok(Some(format!("The status does not list the gaps of line {other}. {check}."))),
+        };
+    }
     if let Some(hole) = backup.holes.iter().find(|hole| hole.from.0 < at && at < hole.to.0) {
         return Err(format!(
             "the backups of {} have a gap from {} to {}; choose a time outside it",

@@ -117,7 +117,7 @@ impl Reader for ConnectionSecrets {
         } else {
             self.outdated.ask(SECRET_READ_INTERVAL, compare).await;
         }
-        if self.outdated.get().is_none() {
+        if self.outdated.get().is_none() || lacks_host {
             observation.upkeep.unread_secrets.extend(listed(group).map(|(_, it)| it.name.clone()));
         }
         if let Some(outdated) = self.outdated.get().filter(|names| !names.is_empty()) {

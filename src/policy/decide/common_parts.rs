@@ -54,7 +54,7 @@ pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Hibernating, Refused], connection_secrets),
     (&[Running, Hibernating, Refused, NewerFormat], volume_sizes),
     (&[Running, Hibernating, Refused, Paused], deletion_policy),
-    (&[Running], |input| Addition::steps(only_copies::note_on_claims(input.observation))),
+    (&[Running, Paused], |input| Addition::steps(only_copies::note_on_claims(input.observation))),
     (&[Running, Electing], waiting_hibernation),
     (&[Running, Electing, Hibernating, Refused, Paused, NewerFormat], failover_requests),
     (&[Running, Hibernating, Refused, Paused, NewerFormat], backup_requests),

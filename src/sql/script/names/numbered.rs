@@ -3,6 +3,7 @@
 
 use super::version::{LIST, Number, number, sorted, stem};
 use crate::sql::script::tools::own_job;
+use std::collections::BTreeMap;
 
 /// Words by which people name a file that takes a migration back.
 const UNDO_WORDS: [&str; 10] = [
@@ -30,7 +31,15 @@ enum DeploymentPhase {
 type Piece = (char, Vec<Number>);
 
 pub fn sequence<'a>(names: &[&'a str]) -> Result<Vec<&'a str>, Vec<String>> {
-    let faults = names.iter().filter_map(|name| Some(format!("{name}: {}", doubt(name, names)?)));
+    let prefix = common_prefix(names);
+    let mut by_version = BTreeMap::<_, Vec<&str>>::new();
+    for name in names {
+        by_version.entry(own_version(name, prefix)).or_default().push(name);
+    }
+    let faults = names.iter().filter_map(|name| {
+        let same_version = own_version(name, prefix).and_then(|own| by_version.get(&Some(own)));
+        Some(format!("{name}: {}", doubt(name, same_version.map(Vec::as_slice))?))
+    });
     let keyed = names.iter().map(|name| ((phase(name), pieces(stem(name))), *name));
     let running = sorted(keyed.collect(), faults.collect())?;
     let neighbours = running.iter().zip(running.iter().skip(1));
@@ -43,8 +52,9 @@ pub fn sequence<'a>(names: &[&'a str]) -> Result<Vec<&'a str>, Vec<String>> {
     if faults.is_empty() { Ok(running) } else { Err(faults) }
 }
 
-/// Why a file may not be meant to run like the others.
-fn doubt(name: &str, all: &[&str]) -> Option<String> {
+/// Why a file may not be meant to run like the others. `same_version` has all files with its
+/// version, and is `None` if the file has no version.
+fn doubt(name: &str, same_version: Option<&[&str]>) -> Option<String> {
     let lower = stem(name).to_ascii_lowercase();
     if lower.split('.').any(|part| part == "env") {
         return Some(format!(
@@ -61,17 +71,14 @@ fn doubt(name: &str, all: &[&str]) -> Option<String> {
     if is_deployment && phase(name) == DeploymentPhase::Main {
         return Some(format!("it may be meant to run before or after all others: {LIST}"));
     }
-    let own = own_version(name, all);
-    let same_version: Vec<_> =
-        all.iter().filter(|other| **other != name && own_version(other, all) == own).collect();
     let has_word = has_undo_word(stem(name));
-    let extends = |other: &&&str| {
+    let extends = |other: &&str| {
         let other = stem(other).to_ascii_lowercase();
         lower.len() > other.len() && lower.starts_with(&other)
     };
     // `3_revert_prices` with a number of its own is a migration like any other.
-    let may_undo = match own {
-        Some(_) => has_word && !same_version.is_empty() || same_version.iter().any(extends),
+    let may_undo = match same_version {
+        Some(files) => has_word && files.len() > 1 || files.iter().any(extends),
         None => has_word,
     };
     may_undo.then(|| format!("its name says that it may undo another file: remove it, or {LIST}"))
@@ -84,13 +91,19 @@ pub fn has_undo_word(name: &str) -> bool {
     pairs.chain(words.iter().cloned()).any(|it| UNDO_WORDS.contains(&it.as_str()))
 }
 
+/// The text with which all names begin.
+fn common_prefix<'a>(names: &[&'a str]) -> &'a [u8] {
+    let shared = |prefix: &'a [u8], name: &'a [u8]| {
+        prefix.split_at(prefix.iter().zip(name).take_while(|(one, other)| one == other).count()).0
+    };
+    names.iter().map(|name| name.as_bytes()).reduce(shared).unwrap_or_default()
+}
+
 /// The version with which a name begins. Text that all names have before it does not count, as in
 /// DbUp's `Script0002`.
-fn own_version(name: &str, all: &[&str]) -> Option<Vec<Number>> {
+fn own_version(name: &str, common: &[u8]) -> Option<Vec<Number>> {
     let (prefix, rest) = name.split_at(name.find(|c: char| c.is_ascii_digit())?);
-    let is_common =
-        prefix.is_empty() || !has_undo_word(prefix) && all.iter().all(|it| it.starts_with(prefix));
-    leading_version(rest).filter(|_| is_common)
+    leading_version(rest).filter(|_| common.starts_with(prefix.as_bytes()) && !has_undo_word(prefix))
 }
 
 /// Whether the first of two folders has the lower version. `None`: they do not first differ in a
