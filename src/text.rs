@@ -1,19 +1,16 @@
 //! Text and certificates as editors and shells save them.
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::UTF_8;
 use std::borrow::Cow;
 
 /// The byte order mark.
 pub const BOM: char = '\u{feff}';
 
-/// Decodes UTF-8 or UTF-16, and removes a byte order mark. `None`: it is neither.
+/// Decodes UTF-8, or UTF-16 that begins with a byte order mark. `None`: some bytes cannot be read,
+/// or there is a NUL character, as in UTF-16 without the mark.
 pub fn unicode(bytes: &[u8]) -> Option<Cow<'_, str>> {
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or(match bytes {
-        [1..=255, 0, 1..=255, 0, ..] => (UTF_16LE, 0),
-        [0, 1..=255, 0, 1..=255, ..] => (UTF_16BE, 0),
-        _ => (UTF_8, 0),
-    });
-    encoding.decode_without_bom_handling_and_without_replacement(bytes.get(mark..)?)
+    let (text, _, has_errors) = UTF_8.decode(bytes);
+    (!has_errors && !text.contains('\0')).then_some(text)
 }
 
 /// A file of certificates as PEM in UTF-8. It may be one certificate in DER, or several files that
@@ -23,7 +20,7 @@ pub fn certificates(bytes: &[u8]) -> String {
         let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
         return pem::encode_config(&pem::Pem::new("CERTIFICATE", bytes), config);
     }
-    let text = unicode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes));
+    let (text, ..) = UTF_8.decode(bytes);
     text.replace(BOM, "").replace("----------BEGIN", "-----\n-----BEGIN")
 }
 
@@ -32,12 +29,10 @@ mod tests {
     use super::*;
 
     fn saved(text: &str) -> Vec<Vec<u8>> {
-        let forms = |text: String| {
-            let little = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            [text.into_bytes(), little, big]
-        };
-        [text.into(), format!("{BOM}{text}")].map(forms).concat()
+        let marked = format!("{BOM}{text}");
+        let little = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        vec![text.into(), marked.into_bytes(), little, big]
     }
 
     #[test]
@@ -46,6 +41,7 @@ mod tests {
             assert_eq!(unicode(&bytes).unwrap(), "SELECT N'ä€𝄞'");
         }
         assert_eq!(unicode(b"caf\xe9"), None);
+        assert_eq!(unicode(b"S\0E\0"), None);
         assert_eq!(unicode(b"\xff\xfeS\0E"), None);
     }
 

@@ -227,7 +227,8 @@ fn whole_script(mut input: impl Read) -> Result<String, String> {
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes).map_err(|error| format!("cannot read the script: {error}"))?;
     let script = text::unicode(&bytes).ok_or(
-        "nothing was run: the script is neither UTF-8 nor UTF-16. To fix: save it as UTF-8",
+        "nothing was run: the script is neither UTF-8 nor UTF-16 with a byte order mark. To fix: \
+         save it as UTF-8",
     )?;
     Ok(format!("{script}\nGO\n"))
 }

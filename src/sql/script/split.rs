@@ -9,7 +9,7 @@ use super::{
     tools::{self, Annotation},
     variables::Variables,
 };
-use crate::text::{BOM, unicode};
+use crate::text::BOM;
 
 /// What keeps a line of a script from being read.
 #[derive(Debug, thiserror::Error)]
@@ -46,20 +46,21 @@ pub fn batches(
     bytes: &[u8],
     variables: &mut Variables,
 ) -> Result<Vec<ScriptBatch>, Vec<ScriptFault>> {
-    // It is a single byte, also behind UTF-16.
-    let decoded = unicode(bytes).or_else(|| unicode(bytes.strip_suffix(&[END_OF_FILE as u8])?));
+    // Ctrl-Z is a single byte, also behind UTF-16.
+    let whole = bytes.strip_suffix(&[END_OF_FILE as u8]).filter(|rest| rest.len() % 2 == 0);
+    let (text, _, has_unreadable_bytes) = encoding_rs::UTF_8.decode(whole.unwrap_or(bytes));
+    if let Some((before, _)) = text.split_once('\0') {
+        let line = before.matches('\n').count() + 1;
+        let what =
+            "a NUL character, as in UTF-16 without a byte order mark: save the file as UTF-8";
+        return Err(vec![ScriptFault { place: format!("{file}:{line}"), what: what.into() }]);
+    }
     let mut cut = Cut {
         number: 1,
-        has_code_page: decoded.is_none(),
+        has_unreadable_bytes,
         is_migration: variables.is_for_migration,
         ..Cut::default()
     };
-    let text =
-        decoded.unwrap_or_else(|| encoding_rs::WINDOWS_1252.decode_without_bom_handling(bytes).0);
-    if text.contains('\0') {
-        let what = "the file contains a NUL character: save it as UTF-8".into();
-        return Err(vec![ScriptFault { place: format!("{file}:1"), what }]);
-    }
     let mut rest = &*text;
     while !rest.is_empty() && !cut.gives_up(variables) {
         // A byte order mark stands where two files were joined.
@@ -121,8 +122,8 @@ struct Cut {
     within: Within,
     /// Line in which the comment or the quotes began.
     opened: u32,
-    /// The file is not Unicode, so only ASCII is known to be read right.
-    has_code_page: bool,
+    /// U+FFFD stands for bytes that could not be decoded.
+    has_unreadable_bytes: bool,
     is_in_undo: bool,
     /// Each statement is a batch, as for goose.
     is_by_statement: bool,
@@ -157,7 +158,7 @@ impl Cut {
             Ok(None) => self.scan(line, variables),
             Ok(Some(Directive::Go(times))) => return self.close(times),
             Ok(Some(Directive::Set(arguments))) => {
-                self.check_code_page(arguments.is_ascii());
+                self.check_readable(arguments);
                 variables.set(arguments).unwrap_or_else(|what| self.fault(self.number, what));
             }
             Ok(Some(Directive::Needless)) => {}
@@ -258,7 +259,9 @@ impl Cut {
             (same, ..) => (same, first.len_utf8()),
         };
         let is_comment = matches!(next, Within::Comment(_));
-        self.check_code_page(is_comment || first.is_ascii());
+        if !is_comment {
+            self.check_readable(rest.split_at(length).0);
+        }
         if self.within == Within::Code {
             self.opened = self.number;
             self.words.push(if is_comment { ' ' } else { first.to_ascii_uppercase() });
@@ -270,8 +273,8 @@ impl Cut {
         length
     }
 
-    fn check_code_page(&mut self, is_harmless: bool) {
-        if self.has_code_page && !is_harmless {
+    fn check_readable(&mut self, text: &str) {
+        if self.has_unreadable_bytes && text.contains(char::REPLACEMENT_CHARACTER) {
             let what = "unknown character encoding: save the file as UTF-8";
             self.fault(self.number, what.into());
         }

@@ -189,7 +189,9 @@ fn files_are_read_as_editors_and_shells_save_them() {
         "\u{feff}A 'ä'\r\nGO\r\nB".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let table: &[(&[u8], &str)] = &[
         (&wide, "A 'ä'|B"),
-        (b"A -- caf\xe9\n/* \x80 */", "A -- café\n/* € */"),
+        (b"A -- caf\xe9\n/* \x80 */", "A -- caf\u{fffd}\n/* \u{fffd} */"),
+        (b"A '\xc3\xa4' -- caf\xe9", "A 'ä' -- caf\u{fffd}"),
+        (b"A '\xef\xbf\xbd'", "A '\u{fffd}'"),
         (b"\xef\xbb\xbfA\nGO\xef\xbb\xbfB -- x\xef\xbb\xbfC\r\n\x1a", "A|B -- x\nC"),
         (b"-- first\rA '\r\x1a\xef\xbb\xbf'\r", "-- first\nA '\r\u{1a}\u{feff}'"),
         (b"\xff\xfeA\0\x1a", "A"),
@@ -256,6 +258,7 @@ fn variables_get_their_values() {
 fn what_is_ambiguous_is_named_with_its_line() {
     let table: &[(&[u8], &str)] = &[
         (b"A\n'caf\xe9'", "a.sql:2: unknown character encoding"),
+        (b"A\0\n\0B\0", "a.sql:1: a NUL character, as in UTF-16 without a byte order mark"),
         (b":setvar a caf\xe9", "a.sql:1: unknown character encoding"),
         (b"SELECT\0", "contains a NUL character"),
         (
