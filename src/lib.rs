@@ -29,7 +29,6 @@ pub mod assess;
 pub mod backup;
 pub mod cli;
 pub mod controller;
-pub mod crypto;
 pub mod k8s;
 pub mod leader;
 pub mod resources;

@@ -47,7 +47,6 @@ pub fn doors() -> Option<[u16; 3]> {
 
 /// Runs the operator.
 pub async fn run([api, instances, own]: [u16; 3], workers: Handle) {
-    let _ = quorate::crypto::provider().install_default();
     telemetry::start("warn", LogFormat::Text).unwrap();
     let mut config = kube::Config::new(format!("http://127.0.0.1:{api}").parse().unwrap());
     config.default_retry = false;

@@ -43,7 +43,7 @@ pub(super) struct Folder<'a> {
 /// refuses to overwrite the file.
 pub(super) fn new_files(primary: &Primary, kind: BackupKind, stripes: u32) -> Files {
     let mut random = [0; 2];
-    let _ = crate::crypto::provider().secure_random.fill(&mut random);
+    let _ = aws_lc_rs::rand::fill(&mut random);
     Files::new(primary.now, kind, primary.epoch, stripes, u16::from_le_bytes(random))
 }
 

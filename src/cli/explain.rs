@@ -27,8 +27,8 @@ pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<Stri
     let observation = cluster.with_group(name, CommandEffect::Reads, async |session, name| {
         session.find::<AvailabilityGroup>(name).await?;
         let namespace = &session.namespace;
-        let page =
-            leader(&session).await?.page(cluster, &format!("/debug/next/{namespace}/{name}"));
+        let path = format!("/debug/next/{namespace}/{name}");
+        let page = leader(&session).await?.page(&session.client, &path).await;
         page.map_err(|why| {
             format!("{why}. For the reported status: kubectl quorate why {name} -n {namespace}")
         })

@@ -141,9 +141,6 @@ impl Cli {
     }
 
     pub fn run(self) -> Exit {
-        // Connections to the API server and to SQL Server share one TLS provider. An error means
-        // that it is installed already.
-        let _ = crate::crypto::provider().install_default();
         match self.command {
             Command::Plugin(command) => match proxy::with_readable_exemptions() {
                 Some(mut again) => Exit::of_process(again.status()),

@@ -1,15 +1,16 @@
 //! The leading operator, as commands on a person's machine find and ask it.
 
-use super::{KubeSession, cluster::Cluster, session::in_words};
+use super::{KubeSession, session::in_words};
 use crate::controller::LEASE;
-use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
-use kube::Api;
-use std::{
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
-    net::{Ipv4Addr, TcpStream},
-    process::Stdio,
-    time::Duration,
+use http::{Request, header::HOST};
+use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper_util::rt::TokioIo;
+use k8s_openapi::{
+    api::{coordination::v1::Lease, core::v1::Pod},
+    jiff::Timestamp,
 };
+use kube::{Api, Client};
+use std::{error::Error, time::Duration};
 
 /// The namespace in which `deploy/` installs the operator.
 pub const SYSTEM: &str = "quorate-system";
@@ -17,7 +18,7 @@ pub const SYSTEM: &str = "quorate-system";
 const HEALTH_PORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// No more bytes of an answer are read.
-const MAX_ANSWER_BYTES: u64 = 64 << 20;
+const MAX_ANSWER_BYTES: usize = 64 << 20;
 
 /// The environment variable in which a person names the namespace of the operator.
 const CHOSEN: &str = "QUORATE_OPERATOR_NAMESPACE";
@@ -61,43 +62,35 @@ impl Leader {
         now.as_second() - self.renewed.as_second() <= 60
     }
 
-    /// Gets a page that the operator shows only inside its pod. That needs the right to create
-    /// `pods/portforward` there.
-    pub fn page(&self, cluster: &Cluster, path: &str) -> Result<String, String> {
-        let mut command = cluster.kubectl(&self.namespace);
-        command.args([
-            "port-forward",
-            "--address=127.0.0.1",
-            &format!("pod/{}", self.pod),
-            ":http",
-        ]);
-        let forward =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut forward = forward.map_err(|error| format!("cannot start kubectl: {error}"))?;
-        // Its first line is `Forwarding from 127.0.0.1:40123 -> 8080`.
-        let line =
-            forward.stdout.as_mut().and_then(|stdout| BufReader::new(stdout).lines().next()?.ok());
-        let port = line.and_then(|line| line.split_once(':')?.1.split(' ').next()?.parse().ok());
-        let answer = port.map(|port| get(port, path));
-        let _ = forward.kill();
-        let stderr = forward.wait_with_output().map(|ended| ended.stderr).unwrap_or_default();
-        let failed =
-            |why: &str| format!("cannot query pod {}/{}: {}", self.namespace, self.pod, why.trim());
-        let answer =
-            answer.transpose().map_err(|error| failed(&error.to_string()))?.unwrap_or_default();
-        match answer.split_once("\r\n\r\n") {
-            Some((head, body)) if head.split(' ').nth(1) == Some("200") => Ok(body.into()),
-            Some((_, "")) => Err(failed("its version of Quorate is too old")),
-            Some((_, why)) => Err(why.trim().into()),
-            None => Err(failed(&String::from_utf8_lossy(&stderr))),
-        }
+    /// Gets a page that the operator shows only inside its pod. That needs the rights to get and
+    /// create `pods/portforward` there.
+    pub async fn page(&self, client: &Client, path: &str) -> Result<String, String> {
+        let pods = Api::namespaced(client.clone(), &self.namespace);
+        let failed = |why| format!("cannot query pod {}/{}: {why}", self.namespace, self.pod);
+        let answer = tokio::time::timeout(HEALTH_PORT_TIMEOUT, get(&pods, &self.pod, path)).await;
+        let answer = answer.map_err(|_| failed("it does not answer".into()))?;
+        let (is_found, text) = answer.map_err(|error| failed(in_words(&*error)))?;
+        if is_found { Ok(text) } else { Err(text.trim().into()) }
     }
 }
 
-fn get(port: u16, path: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    let mut answer = String::new();
-    stream.set_read_timeout(Some(HEALTH_PORT_TIMEOUT))?;
-    write!(stream, "GET {path} HTTP/1.0\r\n\r\n")?;
-    stream.take(MAX_ANSWER_BYTES).read_to_string(&mut answer).map(|_| answer)
+/// Whether a page of a pod's health port exists, and its text.
+async fn get(
+    pods: &Api<Pod>,
+    pod: &str,
+    path: &str,
+) -> Result<(bool, String), Box<dyn Error + Send + Sync>> {
+    let containers = pods.get(pod).await?.spec.into_iter().flat_map(|spec| spec.containers);
+    let mut ports = containers.flat_map(|container| container.ports).flatten();
+    let port = ports.find(|port| port.name.as_deref() == Some("http")).ok_or("no port http")?;
+    let port = u16::try_from(port.container_port)?;
+    let mut forwarder = pods.portforward(pod, &[port]).await?;
+    let stream = forwarder.take_stream(port).ok_or("the port is not forwarded")?;
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    let request = Request::get(path).header(HOST, "localhost").body(Empty::<&[u8]>::new())?;
+    let (head, body) = sender.send_request(request).await?.into_parts();
+    let bytes = Limited::new(body, MAX_ANSWER_BYTES).collect().await?.to_bytes();
+    Ok((head.status.is_success(), String::from_utf8(bytes.into())?))
 }

@@ -420,7 +420,7 @@ impl PluginCommand {
             }
             Self::Report { group, file, cluster } => {
                 let report = cluster.with_group(&group, Reads, async |session, name| {
-                    report::report(session, name, "", |it, path| it.page(&cluster, path)).await
+                    report::report(session, name, "").await
                 });
                 paragraph(report.and_then(|report| report.write(file)))
             }

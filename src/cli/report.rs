@@ -2,7 +2,7 @@
 
 use super::{
     KubeSession,
-    operator::{Leader, SYSTEM, leader},
+    operator::{SYSTEM, leader},
     session::in_words,
 };
 use crate::{
@@ -46,13 +46,11 @@ pub struct SupportBundle {
     missing: Vec<String>,
 }
 
-/// Collects everything that may be read. `page` gets a page from the leading operator.
-/// Of the Jobs of upgrades, it has those whose upgrade has a name that begins with `upgrades`.
+/// Collects everything that may be read. Of the Jobs of upgrades, it has those whose upgrade has a name that begins with `upgrades`.
 pub async fn report(
     session: KubeSession,
     name: &str,
     upgrades: &str,
-    page: impl Fn(&Leader, &str) -> Result<String, String>,
 ) -> Result<SupportBundle, String> {
     session.find::<AvailabilityGroup>(name).await?;
     let namespace = &session.namespace;
@@ -104,19 +102,20 @@ pub async fn report(
     };
     report.logs(namespace, "logs", &pods).await;
     let leader = leader(&session).await;
-    let page = |of: &str| {
-        let mut json = page(leader.as_ref()?, &format!("/debug/{of}/{namespace}/{name}"))?;
+    let page = async |of: &str| {
+        let path = format!("/debug/{of}/{namespace}/{name}");
+        let mut json = leader.as_ref()?.page(&session.client, &path).await?;
         clean_text(&mut json);
         Ok::<_, String>(json)
     };
-    match page("next") {
+    match page("next").await {
         Ok(json) => report.files.push(("observation.json".into(), json)),
         Err(why) => report.missing.push(format!("observation.json: {why}")),
     }
     // There is one only if a failover was blocked.
-    report
-        .files
-        .extend(page("observations").map(|json| ("observation-when-blocked.json".into(), json)));
+    report.files.extend(
+        page("observations").await.map(|json| ("observation-when-blocked.json".into(), json)),
+    );
     let system = leader.as_ref().map_or(SYSTEM, |leader| &leader.namespace);
     report.objects::<Lease>(system, "operator/lease", &only(LEASE), all).await;
     let operators = with("app.kubernetes.io/name", "quorate");

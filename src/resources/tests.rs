@@ -246,8 +246,7 @@ fn accepted(group: &Group, names: &[&str]) -> Vec<bool> {
     let authority = authority(group, &new_key().unwrap()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes()).unwrap()).unwrap();
-    #[expect(deprecated, reason = "the provider that Quorate uses")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier =
         WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build().unwrap();
     let key = KeyPair::from_pem(&authority.key).unwrap();

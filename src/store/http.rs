@@ -50,7 +50,9 @@ impl Https {
     /// Trusts the authorities of the system, and the certificates in a PEM text.
     pub(super) fn new(dialer: Arc<dyn Dial>, authorities: &[u8]) -> Result<Self, Error> {
         let verifier = Arc::new(StoreVerifier::new(authorities).map_err(away)?);
-        let builder = ClientConfig::builder_with_provider(Arc::new(crate::crypto::provider()));
+        let builder = ClientConfig::builder_with_provider(Arc::new(
+            rustls::crypto::aws_lc_rs::default_provider(),
+        ));
         let builder = builder.with_safe_default_protocol_versions().map_err(away)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         Ok(Self { dialer, tls: Arc::new(builder.with_no_client_auth()).into() })

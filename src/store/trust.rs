@@ -34,7 +34,7 @@ impl StoreVerifier {
         let named: Vec<_> = CertificateDer::pem_slice_iter(pem).flatten().collect();
         let mut roots = SYSTEM.clone();
         roots.add_parsable_certificates(named.iter().cloned());
-        let provider = Arc::new(crate::crypto::provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let signed = WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build()?;
         Ok(Self { named, signed })
     }

@@ -70,7 +70,6 @@ impl Ended {
 impl Stage {
     /// An instance with an empty database `shop`.
     pub async fn bare() -> Self {
-        let _ = quorate::crypto::provider().install_default();
         let (authority, tls) = certificates();
         let config = instance::Config {
             server_name: "orders-v2-0".into(),

@@ -363,7 +363,7 @@ async fn a_report_has_objects_and_logs_and_no_value_of_any_secret() {
     let denied =
         |request: &crate::world::apiserver::request::Request| request.namespace == "quorate-system";
     stage.plane.api.link("user").expect(9, Act::Answer(403), denied);
-    let report = report(person(&stage), "orders", "", |_, _| Err("no port".into())).await.unwrap();
+    let report = report(person(&stage), "orders", "").await.unwrap();
     let contents = &report.files[0].1;
     for part in [
         "Group shop/orders",

@@ -5,10 +5,6 @@
 //! prints its whole history.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, unreachable_pub)]
 
-/// Stories allocate and free memory for JSON and rows all the time, so they use a faster allocator.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 use quorate_simulation::{stage, world};
 
 mod api_server;

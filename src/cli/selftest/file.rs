@@ -2,7 +2,7 @@
 
 use super::{arguments::SelftestArguments, running::RunningTest};
 use crate::{
-    cli::{operator::Leader, report::report},
+    cli::report::report,
     selftest::{anonymous::UserNames, junit::junit, result::SelftestResult, scratch::store_spec},
 };
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Event};
@@ -37,8 +37,7 @@ pub async fn collect(test: &mut RunningTest<'_>) {
     let review = reviews.create(&PostParams::default(), &SelfSubjectReview::default()).await;
     test.user = review.ok().and_then(|it| it.status?.user_info?.username).unwrap_or_default();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
-        let page = |leader: &Leader, path: &str| leader.page(test.cluster, path);
-        let Ok(bundle) = Box::pin(report(test.session.clone(), group, &run, page)).await else {
+        let Ok(bundle) = Box::pin(report(test.session.clone(), group, &run)).await else {
             continue;
         };
         for (name, text) in bundle.files {

@@ -56,7 +56,7 @@ pub fn check(
         .map_err(|_| format!("{CHAIN} is not a PEM certificate"))?;
     let key = PrivateKeyDer::from_pem_slice(value(KEY))
         .map_err(|_| format!("{KEY} is not an unencrypted PEM key"))?;
-    let provider = Arc::new(crate::crypto::provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     // SQL Server may accept a key that this library cannot load.
     let pair = CertifiedKey::from_der(vec![leaf.clone()], key, &provider);
     if matches!(pair, Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {

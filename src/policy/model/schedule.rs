@@ -1,12 +1,15 @@
 //! Moments that return again and again, written as for a CronJob (robfig/cron, which Kubernetes
 //! uses).
 
-use chrono::{Datelike, NaiveDate, NaiveDateTime, Timelike};
 use croner::{
     Cron,
     parser::{CronParser, Seconds, Year},
 };
-use jiff::{SignedDuration, Timestamp, civil, tz::TimeZone};
+use jiff::{
+    SignedDuration, Timestamp,
+    tz::{Offset, TimeZone},
+};
+use jiff_1::civil::DateTime;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::iter::successors;
@@ -35,10 +38,9 @@ impl Schedule {
                 let offset = zone
                     .to_offset(now)
                     .max(zone.to_offset(now.checked_sub(SUMMER_TIME_MARGIN).ok()?));
-                let first =
-                    cron.find_previous_occurrence(&naive(offset.to_datetime(now))?, true).ok();
+                let first = cron.find_previous_occurrence(&wall_time(offset, now)?, true).ok();
                 let earlier = successors(first, |at| cron.find_previous_occurrence(at, false).ok());
-                earlier.map_while(|at| zone.to_timestamp(civil(at)?).ok()).find(|at| *at <= now)
+                earlier.map_while(|at| timestamp(at, &zone)).find(|at| *at <= now)
             }
         }
     }
@@ -54,13 +56,10 @@ impl Schedule {
                 let offset = zone
                     .to_offset(now)
                     .min(zone.to_offset(now.checked_sub(SUMMER_TIME_MARGIN).ok()?));
-                let later = successors(naive(offset.to_datetime(now)), |at| {
+                let later = successors(wall_time(offset, now), |at| {
                     cron.find_next_occurrence(at, false).ok()
                 });
-                later
-                    .skip(1)
-                    .map_while(|at| zone.to_timestamp(civil(at)?).ok())
-                    .find(|at| *at > now)
+                later.skip(1).map_while(|at| timestamp(at, &zone)).find(|at| *at > now)
             }
         }
     }
@@ -103,16 +102,11 @@ fn parse(text: &str, default: &TimeZone) -> Result<Rule, String> {
     parser.parse(&fields).map(|cron| Rule::Cron(cron, zone)).map_err(|error| error.to_string())
 }
 
-fn naive(at: civil::DateTime) -> Option<NaiveDateTime> {
-    let number = |part: i8| u32::try_from(part).ok();
-    let date = NaiveDate::from_ymd_opt(at.year().into(), number(at.month())?, number(at.day())?)?;
-    date.and_hms_opt(number(at.hour())?, number(at.minute())?, number(at.second())?)
+/// What a clock with this offset shows, in whole seconds.
+fn wall_time(offset: Offset, now: Timestamp) -> Option<DateTime> {
+    format!("{:.0}", offset.to_datetime(now)).parse().ok()
 }
 
-fn civil(at: NaiveDateTime) -> Option<civil::DateTime> {
-    let number = |part: u32| i8::try_from(part).ok();
-    let year = i16::try_from(at.year()).ok()?;
-    let month = number(at.month())?;
-    let day = number(at.day())?;
-    civil::DateTime::new(year, month, day, number(at.hour())?, number(at.minute())?, 0, 0).ok()
+fn timestamp(wall_time: DateTime, zone: &TimeZone) -> Option<Timestamp> {
+    zone.to_timestamp(wall_time.to_string().parse().ok()?).ok()
 }

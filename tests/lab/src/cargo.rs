@@ -16,7 +16,12 @@ const SETTINGS: &str = ".cargo/lab.toml";
 
 /// The options with which tests and their images are compiled. The first one optimizes Quorate and
 /// the stand-in, and lets Clippy compile.
-const FOR_TESTS: [&str; 3] = ["--config=.cargo/optimized.toml", "--locked", "--workspace"];
+const FOR_TESTS: [&str; 4] = [
+    "--config=.cargo/optimized.toml",
+    "--locked",
+    "--workspace",
+    "--features=quorate-simulation/mimalloc",
+];
 
 /// The options for a program that is compiled once, and as quickly as possible.
 pub(crate) const UNOPTIMIZED: [&str; 2] =

@@ -43,11 +43,6 @@ pub fn seeds(usual: impl IntoIterator<Item = u64>) -> Vec<u64> {
     chosen.split(',').flat_map(range).collect()
 }
 
-/// Does what `quorate` does when it starts. Otherwise the database driver takes another provider.
-pub fn install_tls_provider() {
-    let _ = quorate::crypto::provider().install_default();
-}
-
 /// The bare control plane of a story: a clock, a history, and an API server with its garbage
 /// collector.
 #[derive(Clone)]
@@ -68,7 +63,6 @@ impl ControlPlane {
 
     /// Starts one more in the same story.
     pub fn beside(clock: Clock, history: History, seed: u64) -> Self {
-        install_tls_provider();
         let random = Random::new(seed);
         let api = ApiServer::new(clock, history.clone(), &random);
         tokio::spawn(apiserver::garbage::collect(api.clone()));

@@ -34,7 +34,6 @@ pub mod agent;
 pub mod backup;
 pub mod catalog;
 pub mod clock;
-pub mod crypto;
 pub mod ddl;
 pub mod errors;
 pub mod faults;

@@ -82,7 +82,6 @@ impl Instance {
         password: &str,
         trusted: &Path,
     ) -> Result<Client<Compat<TcpStream>>, Error> {
-        let _ = standin::crypto::provider().install_default();
         let mut config = Config::new();
         config.host(HOST);
         config.authentication(AuthMethod::sql_server("sa", password));

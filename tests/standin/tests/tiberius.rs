@@ -47,7 +47,6 @@ async fn connect(
     tls: Option<TlsSettings>,
     encryption: Encryption,
 ) -> Result<Connected, Error> {
-    let _ = standin::crypto::provider().install_default();
     let (near, far) = tokio::io::duplex(64 << 10);
     tokio::spawn(serve(script.clone(), Box::new(far), tls, encryption));
     Client::connect(config, near.compat()).await

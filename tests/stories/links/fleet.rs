@@ -120,7 +120,6 @@ pub fn group(name: &str, pods: &[&str]) -> Group {
 impl Fleet {
     /// Creates both groups. Production has a database with one row.
     pub async fn new() -> Self {
-        crate::world::install_tls_provider();
         let net = SimNet::new(5);
         let primaries = Primaries::default();
         let known = primaries.clone();

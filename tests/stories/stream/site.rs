@@ -83,7 +83,6 @@ fn group() -> Group {
 
 impl Site {
     pub async fn new(seed: u64, version: &str) -> Self {
-        crate::world::install_tls_provider();
         let (net, clock) = (SimNet::new(seed), Clock::start());
         net.set_resolver(|name| {
             Some(if name.ends_with(".test") { name } else { name.split('.').next()? }.into())

@@ -14,7 +14,7 @@ fn params(name: &str, is_ca: IsCa) -> CertificateParams {
 fn lets_in(trusted: &[u8], server: &str) -> bool {
     let mut roots = RootCertStore::empty();
     CertificateDer::pem_slice_iter(trusted).for_each(|root| roots.add(root.unwrap()).unwrap());
-    let provider = Arc::new(crate::crypto::provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier =
         WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build().unwrap();
     let leaf = CertificateDer::from_pem_slice(server.as_bytes()).unwrap();

@@ -103,7 +103,8 @@ fn common_prefix<'a>(names: &[&'a str]) -> &'a [u8] {
 /// DbUp's `Script0002`.
 fn own_version(name: &str, common: &[u8]) -> Option<Vec<Number>> {
     let (prefix, rest) = name.split_at(name.find(|c: char| c.is_ascii_digit())?);
-    leading_version(rest).filter(|_| common.starts_with(prefix.as_bytes()) && !has_undo_word(prefix))
+    leading_version(rest)
+        .filter(|_| common.starts_with(prefix.as_bytes()) && !has_undo_word(prefix))
 }
 
 /// Whether the first of two folders has the lower version. `None`: they do not first differ in a

@@ -28,13 +28,15 @@ pub fn certificates(hosts: [&str; 2]) -> (String, TlsAcceptor) {
         let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
         let key = KeyPair::generate()?;
         let certificate = CertificateParams::new(hosts.map(String::from))?.signed_by(&key, &ca)?;
-        let config = ServerConfig::builder_with_provider(Arc::new(quorate::crypto::provider()))
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(
-                vec![certificate.der().clone()],
-                PrivateKeyDer::try_from(key.serialize_der())?,
-            )?;
+        let config = ServerConfig::builder_with_provider(Arc::new(
+            rustls::crypto::aws_lc_rs::default_provider(),
+        ))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(
+            vec![certificate.der().clone()],
+            PrivateKeyDer::try_from(key.serialize_der())?,
+        )?;
         Ok((ca.pem(), TlsAcceptor::from(Arc::new(config))))
     };
     make().expect("certificates")

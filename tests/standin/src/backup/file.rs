@@ -6,9 +6,9 @@
 
 use super::chain::{Chain, Lsn};
 use crate::clock;
+use aws_lc_rs::digest::{Context, SHA256, digest};
 use bytes::{Buf, Bytes};
 use jiff::tz::TimeZone;
-use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 

@@ -113,12 +113,14 @@ impl Https {
                 OsError::NO_CONNECTION
             }
         })?;
-        let config = ClientConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|_| OsError::NOT_TRUSTED)?
-            .dangerous()
-            .with_custom_certificate_verifier(self.roots.clone())
-            .with_no_client_auth();
+        let config = ClientConfig::builder_with_provider(Arc::new(
+            rustls::crypto::aws_lc_rs::default_provider(),
+        ))
+        .with_safe_default_protocol_versions()
+        .map_err(|_| OsError::NOT_TRUSTED)?
+        .dangerous()
+        .with_custom_certificate_verifier(self.roots.clone())
+        .with_no_client_auth();
         let stream =
             TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(|error| {
                 if error.kind() == io::ErrorKind::InvalidData {

@@ -26,7 +26,8 @@ impl Authorities {
     pub fn of(pem: &[u8]) -> Self {
         Self {
             certificates: CertificateDer::pem_slice_iter(pem).flatten().collect(),
-            algorithms: crate::crypto::provider().signature_verification_algorithms,
+            algorithms: rustls::crypto::aws_lc_rs::default_provider()
+                .signature_verification_algorithms,
         }
     }
 }

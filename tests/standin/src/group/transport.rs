@@ -262,7 +262,7 @@ fn finish(stream: TlsStream) -> io::Result<(TlsStream, Vec<u8>)> {
 }
 
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(crate::crypto::provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
 fn chain(own: &Endpoint) -> Vec<CertificateDer<'static>> {

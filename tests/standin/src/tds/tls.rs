@@ -76,10 +76,12 @@ impl TlsSettings {
         }
         let first: Vec<_> = chain.into_iter().take(1).collect();
         let config = |versions: &[&'static SupportedProtocolVersion]| {
-            ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
-                .with_protocol_versions(versions)?
-                .with_no_client_auth()
-                .with_single_cert(first.clone(), key.clone_key())
+            ServerConfig::builder_with_provider(Arc::new(
+                rustls::crypto::aws_lc_rs::default_provider(),
+            ))
+            .with_protocol_versions(versions)?
+            .with_no_client_auth()
+            .with_single_cert(first.clone(), key.clone_key())
         };
         let mut strict = config(&[&TLS12, &TLS13])?;
         strict.alpn_protocols = vec![ALPN.to_vec()];

@@ -17,11 +17,13 @@ use tokio_rustls::TlsAcceptor;
 async fn bucket(net: &SimNet, object: Bytes) -> String {
     let made = rcgen::generate_simple_self_signed(["store".to_string()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    let config = ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(vec![made.cert.der().clone()], key);
+    let config = ServerConfig::builder_with_provider(Arc::new(
+        rustls::crypto::aws_lc_rs::default_provider(),
+    ))
+    .with_safe_default_protocol_versions()
+    .unwrap()
+    .with_no_client_auth()
+    .with_single_cert(vec![made.cert.der().clone()], key);
     let tls = TlsAcceptor::from(Arc::new(config.unwrap()));
     let service = service_fn(move |request: Request<_>| {
         let found = if request.method() == "HEAD" { 200 } else { 206 };
