@@ -6,8 +6,12 @@
 #[path = "generated/schema.rs"]
 mod schema;
 
-#[path = "generated/promise.rs"]
-mod promise;
+#[path = "generated/commands.rs"]
+mod commands;
+#[path = "generated/observations.rs"]
+mod observations;
+#[path = "generated/released.rs"]
+mod released;
 
 #[path = "generated/deploy.rs"]
 mod deploy;
@@ -37,6 +41,11 @@ mod proven;
 mod reference;
 
 use std::{fs, path::Path};
+
+fn text(path: &str) -> String {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    fs::read_to_string(file).unwrap_or_else(|error| panic!("{path}: {error}"))
+}
 
 /// Compares a file with the text that the code generates now. If `QUORATE_REGENERATE` is set, it
 /// writes the file first.

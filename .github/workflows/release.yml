@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/lab
       # Fails if they were not kept: CONTRIBUTING.md, "Publish a release".
-      - run: diff deploy/examples "crds/released/${TAG#v}/examples"
+      - run: diff deploy/examples tests/generated/released/examples
       - run: gh run download "$GITHUB_RUN_ID" --dir plugins
       # The cluster on which the release is tried needs root.
       - run: |

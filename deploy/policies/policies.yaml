@@ -258,14 +258,6 @@ spec:
       message: >-
         spec.traffic.oldPods Restart requires permission to delete pods in this namespace
       reason: Forbidden
-    - expression: >-
-        !has(dyn(object.spec).geo) || oldObject != null && has(dyn(oldObject.spec).geo) && dyn(object.spec).geo == dyn(oldObject.spec).geo
-        || [dyn(object.spec).geo.production, dyn(object.spec).geo.stage].all(copy, !('namespace' in copy) || copy['namespace'] == request.namespace)
-        || authorizer.group('').resource('secrets').namespace(request.namespace)
-        .check('get').allowed()
-      message: >-
-        a copy of spec.geo receives all data and password hashes: naming another namespace requires permission to get secrets in this one
-      reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

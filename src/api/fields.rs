@@ -74,7 +74,7 @@ pub const FIELDS: &[(&str, &[CopyPurpose], StageRule)] = &[
     ("tls", &[Stage], OwnCheck),
     ("twin", &[Stage], OwnCheck),
     ("update", WITH_DATA, MayDiffer),
-    ("upgradesFrom", &[Stage], MayDiffer),
+    ("upgradesFrom", &[], MayDiffer),
 ];
 
 /// The spec of a group for another one with this name.

@@ -114,7 +114,7 @@ mod tests {
         for (state, until) in
             [(FenceState::Prepared, 0), (FenceState::On, 1_800_000_000), (FenceState::Kept, 0)]
         {
-            for slot in [Slot::Production, Slot::Stage, Slot::ProductionDr, Slot::StageDr] {
+            for slot in [Slot::Production, Slot::Stage] {
                 let allowed = [LoginName::new("monitoring").unwrap()].into();
                 let upgrade = ActiveUpgrade {
                     switched: true,

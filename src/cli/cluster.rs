@@ -56,11 +56,6 @@ pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
 }
 
 impl Cluster {
-    /// Whether the command line names a namespace or a cluster.
-    pub fn is_named(&self) -> bool {
-        self.namespace.is_some() || !self.options().is_empty()
-    }
-
     /// The namespace on the command line.
     pub fn named_namespace(&self) -> Option<&str> {
         self.namespace.as_deref()

@@ -46,13 +46,6 @@ pub(super) fn of_file(file: &Path, json: bool) -> Result<String, String> {
     explain(&observation, json).map_err(|error| format!("{name} {error}"))
 }
 
-/// Whether a file holds an observation, of whichever format.
-pub(super) fn holds_observation(file: &Path) -> bool {
-    file.is_file()
-        && fs::read_to_string(file)
-            .is_ok_and(|text| matches!(read(&text), Ok(_) | Err(saved::Error::Newer(_))))
-}
-
 /// Describes what Quorate would do. Fails if the text is not an observation that this version can
 /// read.
 pub fn explain(observation: &str, json: bool) -> Result<String, saved::Error> {

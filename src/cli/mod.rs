@@ -6,7 +6,6 @@ pub mod change;
 mod cluster;
 mod conditions;
 pub mod connect;
-mod deprecated;
 pub mod diagnosis;
 pub mod drop_copy;
 mod exit;
@@ -94,10 +93,6 @@ enum Command {
         /// CA certificate to trust for the object store; repeatable
         #[arg(long, value_name = "PEM")]
         trust: Vec<String>,
-        /// Deprecated: folder with tls.crt and tls.key to copy to the volume; mount them and use
-        /// --set instead
-        #[arg(long, value_name = "FOLDER")]
-        certificate: Option<std::path::PathBuf>,
     },
     /// Run the T-SQL of a staged upgrade on its stage (in a Job)
     #[cfg(unix)]
@@ -150,16 +145,11 @@ impl Cli {
             Command::Run(arguments) => run::run(arguments),
             Command::Crd => print_answer(crds().map(Output::Document)),
             #[cfg(unix)]
-            Command::Prepare { to, set, trust, certificate } => {
-                let settings = match certificate {
-                    Some(folder) => deprecated::prepare_certificate(&folder, &to, set),
-                    None => Ok(set),
-                };
-                print_answer(settings.and_then(|settings| {
-                    prepare::remove_uploads(&to);
-                    prepare::trust(&to, &trust)?;
-                    prepare::prepare(&to, &settings).map(Output::Screen)
-                }))
+            Command::Prepare { to, set, trust } => {
+                prepare::remove_uploads(&to);
+                let written =
+                    prepare::trust(&to, &trust).and_then(|()| prepare::prepare(&to, &set));
+                print_answer(written.map(Output::Screen))
             }
             #[cfg(unix)]
             Command::Script(arguments) => script::run(&arguments),

@@ -5,7 +5,7 @@ use super::{
     Output::{self, Document, Screen},
     assess, change,
     cluster::Cluster,
-    connect, deprecated, drop_copy,
+    connect, drop_copy,
     exit::{print_answer, print_cluster_answer},
     explain, failover, force, import,
     names::CommandEffect::{self, Changes, Reads},
@@ -51,7 +51,7 @@ pub enum PluginCommand {
     Why(GroupArguments),
     /// Show what the operator observes in a group, and what it plans to do
     Explain {
-        /// The group; passing a file here is deprecated, use --file
+        /// The group
         #[arg(required_unless_present = "file")]
         group: Option<String>,
         /// Explain a saved observation, such as that in a report; `-` reads standard input
@@ -284,7 +284,7 @@ impl PluginCommand {
             Self::Explain { group, file, json, cluster } => {
                 let group = group.unwrap_or_default();
                 let kind = if json { Document } else { Screen };
-                match file.or_else(|| deprecated::explained_file(&group, &cluster)) {
+                match file {
                     Some(file) => return print_answer(explain::of_file(&file, json).map(kind)),
                     None => explain::of_group(&cluster, &group, json).map(kind),
                 }

@@ -50,8 +50,7 @@ fn first_spelling<'a, V>(known: &BTreeMap<&'a str, V>, name: &'a str) -> &'a str
 pub fn prepare(to: &Path, settings: &[String]) -> Result<String, String> {
     let text = configuration(settings)?;
     let file = to.join("mssql.conf");
-    write(&file, text.as_bytes(), FILE_MODE)
-        .map_err(|error| format!("{}: {error}", file.display()))?;
+    write(&file, text.as_bytes()).map_err(|error| format!("{}: {error}", file.display()))?;
     Ok(format!("wrote {}", file.display()))
 }
 
@@ -68,7 +67,7 @@ pub fn trust(to: &Path, certificates: &[String]) -> Result<(), String> {
         }
         certificates.iter().enumerate().try_for_each(|(number, certificate)| {
             fs::create_dir_all(&folder)?;
-            write(&folder.join(format!("{OURS}{number}.crt")), certificate.as_bytes(), FILE_MODE)
+            write(&folder.join(format!("{OURS}{number}.crt")), certificate.as_bytes())
         })
     };
     replace().map_err(|error| format!("{}: {error}", folder.display()))
@@ -82,7 +81,7 @@ pub fn remove_uploads(to: &Path) {
 
 /// Replaces a file atomically: a SQL Server that starts meanwhile reads either the old file or the
 /// new one.
-pub fn write(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let new = path.with_extension("new");
     // Anything found here was left by an earlier attempt, or by a user who had access to the
     // instance.
@@ -93,9 +92,10 @@ pub fn write(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
             _ => {}
         }
     }
-    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+    let mut file =
+        fs::OpenOptions::new().write(true).create_new(true).mode(FILE_MODE).open(&new)?;
     io::Write::write_all(&mut file, bytes)?;
-    file.set_permissions(fs::Permissions::from_mode(mode))?;
+    file.set_permissions(fs::Permissions::from_mode(FILE_MODE))?;
     file.sync_all()?;
     fs::rename(&new, path)
 }

@@ -138,6 +138,7 @@ fn in_its_place(group: &AvailabilityGroup) -> Result<(AvailabilityGroup, Vec<Str
         import_from: None,
         hibernate: None,
         paused: None,
+        upgrades_from: Vec::new(),
         ..group.spec.clone()
     };
     let mut made = AvailabilityGroup::new(&name, spec);

@@ -52,9 +52,6 @@ pub struct RunArguments {
     /// Log format
     #[arg(long, env = "QUORATE_LOG_FORMAT", value_enum, default_value = "json")]
     log_format: LogFormat,
-    /// Use the deprecated metric label values for reconciles, steps and failover phases
-    #[arg(long, env = "QUORATE_DEPRECATED_METRIC_LABELS")]
-    deprecated_metric_labels: bool,
 }
 
 /// Runs the operator until SIGTERM or SIGINT. After a loss of leadership, the program starts again
@@ -94,9 +91,7 @@ async fn operate(arguments: RunArguments, workers: Handle) -> Result<Exit, Exit>
         .map_err(|error| format!("{}: {error}", arguments.listen));
     let listener = listener.map_err(|error| failed("the health port cannot be opened", error))?;
     let stop = stop().map_err(|error| failed("cannot handle signals", error))?;
-    let mut health = Health::default();
-    health.metrics.has_deprecated_labels = arguments.deprecated_metric_labels;
-    let health = Arc::new(health);
+    let health = Arc::new(Health::default());
     let served = workers.spawn(telemetry::serve(listener, health.clone(), heard(stop.clone())));
     // Each process has its own name in the Lease: what an earlier process sent may still be
     // running, so its Lease has to expire first.

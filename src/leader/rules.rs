@@ -16,7 +16,7 @@ pub struct Validity {
 /// is lost together with a primary delays no election.
 pub const SHORT: Validity =
     Validity { permit: Duration::from_secs(3), lease: Duration::from_secs(4) };
-/// While the API server is slow. Formats 1 and 2 know only this one.
+/// While the API server is slow.
 pub const LONG: Validity =
     Validity { permit: Duration::from_secs(10), lease: Duration::from_secs(15) };
 /// Time between two renewals.

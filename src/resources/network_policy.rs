@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 ///
 /// SQL Server accepts the clients that the spec names, the operator itself, which runs in the
 /// namespace `operator`, and the pods of backups and of staged upgrades. The mirroring endpoint
-/// accepts replicas, including those of other groups in its namespace and in those of
-/// `spec.upgradesFrom`, because an upgrade links groups.
+/// accepts replicas, including those of other groups in its namespace, because an upgrade links
+/// groups. The namespaces of a stored `spec.upgradesFrom` keep their access, or a link would stall.
 ///
 /// Outgoing connections are not restricted: only users know their linked servers, directories and
 /// places for backups.

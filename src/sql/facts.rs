@@ -6,7 +6,6 @@ use super::{
     hex,
     statement::{
         fence,
-        migration::format_with_fence,
         name::{self, ENDPOINT},
     },
 };
@@ -49,7 +48,7 @@ pub fn read(replica: &ReplicaName, answer: &[Vec<Row>]) -> Result<Facts, String>
         return Err(format!("{} result sets, expected 12", answer.len()));
     };
     let server = read_server(server)?;
-    let format = format_with_fence(read_format(format)?, &read_fence_text(fence)?);
+    let format = read_format(format)?;
     let setup = read_setup(replica, format, certificates, endpoints, partners)?;
     let group = match group.first() {
         None => None,
@@ -262,6 +261,7 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
         commit_pending: waiting.is_some(),
         commit_pending_for: waiting.unwrap_or_default(),
         copied_from: row.text("other_url")?.as_deref().and_then(namespace_in),
+        geo_link: row.name("geo_link")?,
         members: BTreeMap::new(),
         databases: BTreeMap::new(),
     })
@@ -373,15 +373,9 @@ fn read_logins(rows: &[Row]) -> Result<BTreeMap<LoginName, String>, String> {
     Ok(logins)
 }
 
-/// Empty if there is no trigger.
-fn read_fence_text(rows: &[Row]) -> Result<String, String> {
-    let Some(row) = rows.first().map(Cells) else { return Ok(String::new()) };
-    Ok(row.text("definition")?.unwrap_or_default())
-}
-
 pub(super) fn read_fence(rows: &[Row]) -> Result<Option<FenceFacts>, String> {
     let Some(row) = rows.first().map(Cells) else { return Ok(None) };
-    let text = read_fence_text(rows)?;
+    let text = row.text("definition")?.unwrap_or_default();
     let enabled = row.number("disabled")? == Some(0);
     let lasts = fence::lasts(&text);
     Ok(Some(FenceFacts { enabled, mark: fence::mark_of(&text), lasts }))

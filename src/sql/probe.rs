@@ -209,7 +209,8 @@ fn group_batch(group: &str, pending: &str, other_url: &str) -> String {
 SELECT CAST(g.group_id AS nvarchar(36)) AS id, g.sequence_number, CAST(g.basic_features AS int) AS basic, g.required_synchronized_secondaries_to_commit AS commit_quorum,
        CAST(rs.role AS int) AS role, CAST(rs.operational_state AS int) AS operational_state,
        CAST(rs.connected_state AS int) AS connected_state, gs.primary_replica, {pending} AS commit_pending,
-       ({other_url}) AS other_url
+       ({other_url}) AS other_url,
+       (SELECT MIN(l.name) FROM sys.availability_groups AS l WHERE l.is_distributed = 1 AND (l.name LIKE N'quorate-%-dr' OR l.name LIKE N'quorate-%-chain')) AS geo_link
 FROM sys.availability_groups AS g
 LEFT JOIN sys.dm_hadr_availability_replica_states AS rs ON rs.group_id = g.group_id AND rs.is_local = 1
 LEFT JOIN sys.dm_hadr_availability_group_states AS gs ON gs.group_id = g.group_id

@@ -2,7 +2,7 @@
 //! is bounded. The state of each group has labels with names, too ([`Gauges`]).
 
 use super::{Sample, groups::Gauges};
-use crate::decide::{Part, Reason, deprecated, observation::Probe, upgrade};
+use crate::decide::{Part, Reason, observation::Probe, upgrade};
 use prometheus_client::{
     encoding::text,
     metrics::{
@@ -44,9 +44,6 @@ pub struct Metrics {
     failovers: Family<[(&'static str, String); 1], Counter>,
     leader: Gauge,
     gauges: Arc<Gauges>,
-    /// Whether reasons, steps and parts have their deprecated names. With both, sums would count
-    /// them twice.
-    pub has_deprecated_labels: bool,
 }
 
 impl Default for Metrics {
@@ -69,12 +66,6 @@ impl Default for Metrics {
             Unit::Seconds,
             probes.clone(),
         );
-        registry.register_with_unit(
-            "look",
-            "Deprecated: use quorate_probe_seconds",
-            Unit::Seconds,
-            probes.clone(),
-        );
         registry.register("queries", "Batches sent to instances, probes included", queries.clone());
         registry.register_with_unit(
             "failover_part",
@@ -86,29 +77,14 @@ impl Default for Metrics {
         registry.register("failovers", "Primary changes, by kind", failovers.clone());
         registry.register("leader", "1 while this process holds the leader Lease", leader.clone());
         registry.register_collector(Box::new(gauges.clone()));
-        Self {
-            registry,
-            passes,
-            steps,
-            probes,
-            queries,
-            parts,
-            failovers,
-            leader,
-            gauges,
-            has_deprecated_labels: false,
-        }
+        Self { registry, passes, steps, probes, queries, parts, failovers, leader, gauges }
     }
 }
 
 impl Metrics {
-    fn label(&self, name: &'static str, deprecated: &deprecated::Names) -> &'static str {
-        deprecated.of(name).filter(|_| self.has_deprecated_labels).unwrap_or(name)
-    }
-
     /// Counts a pass that ended.
     pub fn pass(&self, reason: Reason) {
-        let reason = self.label(reason.as_str(), &deprecated::REASONS);
+        let reason = reason.as_str();
         self.passes.get_or_create(&[("kind", "AvailabilityGroup"), ("reason", reason)]).inc();
     }
 
@@ -119,12 +95,7 @@ impl Metrics {
 
     /// Counts a step that ended.
     pub fn step(&self, step: &'static str, outcome: Outcome) {
-        self.steps
-            .get_or_create(&[
-                ("step", self.label(step, &deprecated::STEPS)),
-                ("outcome", outcome.into()),
-            ])
-            .inc();
+        self.steps.get_or_create(&[("step", step), ("outcome", outcome.into())]).inc();
     }
 
     /// Records a probe that ended after `took`.
@@ -144,9 +115,7 @@ impl Metrics {
 
     /// Records how long one part of a change of the primary took.
     pub fn part(&self, part: Part, took: Duration) {
-        self.parts
-            .get_or_create(&[("part", self.label(part.into(), &deprecated::PARTS))])
-            .observe(took.as_secs_f64());
+        self.parts.get_or_create(&[("part", part.into())]).observe(took.as_secs_f64());
     }
 
     /// Counts a change of the primary: Planned, Unplanned, Forced or Restart.
@@ -205,31 +174,6 @@ mod tests {
             "quorate_queries_total 1",
         ] {
             assert!(text.contains(line), "{line}\n{text}");
-        }
-    }
-
-    #[test]
-    fn a_label_has_its_name_or_its_deprecated_one_and_never_both() {
-        for has_deprecated_labels in [false, true] {
-            let metrics = Metrics { has_deprecated_labels, ..Metrics::default() };
-            metrics.pass(Reason::Counting);
-            metrics.step("EmitEvent", Outcome::Done);
-            metrics.part(Part::Counted, Duration::ZERO);
-            let text = metrics.text().unwrap();
-            for (name, deprecated) in
-                [("Counting", "StandingDown"), ("EmitEvent", "Announce"), ("Counted", "StoodDown")]
-            {
-                assert_eq!(
-                    text.contains(&format!("=\"{name}\"")),
-                    !has_deprecated_labels,
-                    "{text}"
-                );
-                assert_eq!(
-                    text.contains(&format!("=\"{deprecated}\"")),
-                    has_deprecated_labels,
-                    "{text}"
-                );
-            }
         }
     }
 }

@@ -209,10 +209,7 @@ fn a_script_that_fails_gives_production_its_writers_back_and_a_corrected_one_sta
     );
     let moved = upgrade().replace("endpoint: shop-v2", "endpoint: shop-v3");
     let refused = try_apply(&moved).expect_err("an endpoint was changed");
-    assert!(
-        refused.contains("spec.traffic and the copies in spec.geo cannot be changed"),
-        "{refused}"
-    );
+    assert!(refused.contains("spec.traffic cannot be changed"), "{refused}");
 }
 
 /// The most memory that any process of the operator has used so far, in MiB.

@@ -32,6 +32,5 @@ mod two_clusters;
 mod updates;
 mod upgrade;
 mod verbs;
-mod versions;
 mod volumes;
 mod window;

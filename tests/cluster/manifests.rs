@@ -558,21 +558,15 @@ fn taking_a_setting_away_needs_the_right_that_setting_it_needs() {
 
 #[test]
 #[ignore = "needs the lab"]
-fn a_copy_in_another_namespace_is_for_those_who_may_read_secrets() {
+fn a_removed_field_cannot_be_set() {
     let _namespace = with_policies();
-    let upgrade = |namespace: &str| {
-        let slot = |group: &str| json!({ "availabilityGroup": group, "endpoint": group });
-        let copy = |group: &str| json!({ "availabilityGroup": group, "endpoint": group, "namespace": namespace });
-        json!({
-            "apiVersion": "quorate.dev/v1alpha1", "kind": "RollingUpgrade",
-            "metadata": { "name": "up", "namespace": NAMESPACE },
-            "spec": {
-                "production": slot("one"), "stage": slot("two"), "traffic": { "service": "shop" },
-                "script": { "configMap": { "name": "sql" } },
-                "geo": { "production": copy("one-dr"), "stage": copy("two-dr") },
-            },
-        })
-    };
-    is_refused(&upgrade("of-others"), "get secrets");
-    ask(&upgrade(NAMESPACE)).unwrap();
+    let slot = |group: &str| json!({ "availabilityGroup": group, "endpoint": group });
+    let mut upgrade = json!({
+        "apiVersion": "quorate.dev/v1alpha1", "kind": "RollingUpgrade",
+        "metadata": { "name": "up", "namespace": NAMESPACE },
+        "spec": { "production": slot("one"), "stage": slot("two"), "traffic": { "service": "shop" } },
+    });
+    ask(&upgrade).unwrap();
+    upgrade["spec"]["geo"] = json!({ "production": slot("one-dr"), "stage": slot("two-dr") });
+    is_refused(&upgrade, "spec.geo is no longer supported");
 }

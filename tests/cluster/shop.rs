@@ -341,15 +341,6 @@ impl Writer {
         self.child.wait().unwrap();
     }
 
-    /// Goes on with the same ledger after a check, so that the next check covers the earlier rows,
-    /// too.
-    pub(crate) fn resume(&mut self) {
-        let mut command = Self::command(&self.directory, (NAMESPACE, "orders"));
-        self.child =
-            command.arg("--ledger").arg(&self.ledger).stdout(Stdio::null()).spawn().unwrap();
-        self.wait_for_more("more writes");
-    }
-
     /// Compares the ledger with the table on the server that a command `lab writer` names. Returns
     /// the report, or what is wrong.
     pub(crate) fn compare(&self, mut command: Command, options: &[&str]) -> Result<Value, String> {

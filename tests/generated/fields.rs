@@ -14,7 +14,6 @@ const GUARDED: &[(&str, &str)] = &[
     ("databases.restoreFrom.store.*", "has(database.restoreFrom.store)"),
     ("databases.masterKeyPasswordSecret.*", "has(dyn(database).masterKeyPasswordSecret)"),
     ("configuration", "variables.signIn[side]"),
-    ("geo.*", "copy['namespace'] == request.namespace"),
     ("encryption.*", "'encryption'"),
     ("image", "object.spec.image.startsWith"),
     ("logins.connectionSecret", "login.connectionSecret"),
@@ -56,8 +55,10 @@ const FREE: &[&str] = &[
      verify.query verify.expect",
     "script.configMap.name script.configMap.files script.configMap.database script.configMap.variables",
     "databases.name databases.restoreFrom.database databases.restoreFrom.pointInTime",
-    // Groups and Services of the same namespace, or of one that agrees in `upgradesFrom`.
-    "availabilityGroup target leader twin.firstLeader upgradesFrom traffic.service traffic.database",
+    // Groups and Services of the same namespace.
+    "availabilityGroup target leader twin.firstLeader traffic.service traffic.database",
+    // The schema lets nobody set these.
+    "geo upgradesFrom",
     "production.availabilityGroup production.endpoint stage.availabilityGroup stage.endpoint",
     // The namespace's own quotas and policies judge the pods and claims.
     "pod.affinity.* pod.tolerations.* pod.topologySpreadConstraints.* pod.nodeSelector \
@@ -85,8 +86,7 @@ const GUARDED_REMOVALS: &[(&str, &str)] = &[
 
 /// Those that anybody may remove. That only ends a use of a Secret or an address, and leaves
 /// logins, keys and data as they are.
-const FREE_REMOVALS: &str =
-    "databases geo importFrom readOnlyRouting restoreFrom script.job stageOf";
+const FREE_REMOVALS: &str = "databases importFrom readOnlyRouting restoreFrom script.job stageOf";
 
 /// Keys of `spec.configuration`, or their sections, that let nobody in. A setting that weakens TLS
 /// gives the editor no password, because clients choose what they accept.

@@ -390,46 +390,9 @@ fn the_groups_and_services_of_an_upgrade_stay_as_they_are() {
         assert_eq!(refusals("rollingupgrades", &object, None), [""; 0]);
         let refused = refusals("rollingupgrades", &object, Some(&example));
         assert!(
-            refused.iter().any(|why| why.contains("spec.geo cannot be changed")),
+            refused.iter().any(|why| why.contains("spec.traffic cannot be changed")),
             "{field}: {refused:?}"
         );
-    }
-}
-
-#[test]
-fn the_copies_of_an_upgrade_have_names_of_their_own_and_stay_as_they_are() {
-    let (_, plain) = super::deploy::examples_of("RollingUpgrade").into_iter().next().unwrap();
-    let with = |group: &serde_json::Value, required: bool| {
-        let mut object = plain.clone();
-        object["spec"]["geo"] = json!({
-            "production": { "availabilityGroup": group, "namespace": "west", "endpoint": "shop-dr" },
-            "stage": { "availabilityGroup": "orders-v2-dr", "endpoint": "shop-v2-dr" },
-            "requireDrBeforeSwitch": required,
-        });
-        object
-    };
-    let stored = with(&json!("orders-dr"), true);
-    assert_eq!(
-        refusals("rollingupgrades", &with(&json!("orders-dr"), false), Some(&stored)),
-        [""; 0]
-    );
-    assert_eq!(
-        refusals("rollingupgrades", &stored, Some(&plain)),
-        [""; 0],
-        "a CRD may have dropped the field"
-    );
-    for (object, before, why) in [
-        (
-            with(&plain["spec"]["production"]["availabilityGroup"], true),
-            None,
-            "must name two more groups",
-        ),
-        (with(&json!("orders-v2-dr"), true), None, "must name two more groups"),
-        (with(&json!("other"), true), Some(&stored), "cannot be changed"),
-        (plain.clone(), Some(&stored), "cannot be changed"),
-    ] {
-        let refused = refusals("rollingupgrades", &object, before);
-        assert!(refused.iter().any(|it| it.contains(why)), "{why}: {refused:?}");
     }
 }
 

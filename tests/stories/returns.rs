@@ -50,7 +50,6 @@ async fn a_secondary_that_no_other_cure_brings_back_joins_the_group_again_while_
     stage.check(stage.events("RejoiningFromScratch").is_empty(), "it left too early");
     stage.becomes_ready_within(seconds(90)).await;
     stage.check(stage.events("RejoiningFromScratch").len() == 1, "it left once, announced");
-    stage.check(stage.events("RejoiningAnew").len() == 1, "and once under the deprecated reason");
     let gap = stage.ledger.take_gap();
     stage.check(gap < seconds(2), &format!("writes stopped for {gap:?}"));
     stage.ends_well(seconds(60), vec![client]).await;

@@ -7,7 +7,6 @@ mod differences;
 mod disasters;
 mod discard;
 mod faults;
-pub mod geo;
 mod history;
 pub mod log_backups;
 mod logins;
@@ -65,7 +64,7 @@ async fn staged(seed: u64) -> (Stage, Writer) {
 }
 
 /// The conditions of the upgrade.
-fn told(stage: &Stage) -> String {
+pub(crate) fn told(stage: &Stage) -> String {
     stage.rolling_upgrade()["status"]["conditions"].to_string()
 }
 
@@ -250,7 +249,7 @@ async fn whoever_gives_up_in_any_step_has_writers_within_five_seconds() {
     }
 }
 
-fn correct(stage: &Stage) {
+pub(crate) fn correct(stage: &Stage) {
     let script = json!({ "01-invoice.sql": SCRIPT, "02-note.sql": "CREATE TABLE dbo.note (id int NOT NULL);\n" });
     let map = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "shop-v2-sql", "namespace": "shop" },

@@ -12,7 +12,7 @@ mod upgrade;
 mod validator;
 
 pub use names::MAX_GROUP_NAME_LENGTH;
-pub use upgrade::{parse_geo, parse_upgrade};
+pub use upgrade::parse_upgrade;
 pub use validator::{FieldError, FieldErrors};
 
 use super::{

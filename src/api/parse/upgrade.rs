@@ -11,7 +11,7 @@ use crate::{
     },
     model::{
         GroupName,
-        upgrade::{AGENT_JOBS, Approval, DesiredUpgrade, Geo, Place, Script, Verification},
+        upgrade::{AGENT_JOBS, Approval, DesiredUpgrade, Script, Verification},
     },
 };
 use std::{
@@ -44,7 +44,7 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         namespace: object.metadata.namespace.clone().unwrap_or_default(),
         uid: object.metadata.uid.clone().unwrap_or_default(),
         slots: [production, stage],
-        geo: geo(&mut validator, object),
+        geo: spec.geo.is_some(),
         traffic: spec.traffic.service.clone(),
         extra_selector: extra_selector(&mut validator, &spec.traffic),
         database,
@@ -126,10 +126,10 @@ fn traffic(validator: &mut Validator, spec: &RollingUpgradeSpec) -> Option<Group
         names::object(validator, "spec.traffic.service", service);
     }
     validator.require(
-        service.is_some() || database.is_some() && spec.geo.is_none(),
+        service.is_some() || database.is_some(),
         "spec.traffic.service",
         "is missing",
-        "set it, or spec.traffic.database without spec.geo",
+        "set it, or spec.traffic.database",
     );
     let endpoints = [&spec.production.endpoint, &spec.stage.endpoint];
     let are_needed = service.is_some()
@@ -167,42 +167,6 @@ fn slot(
         .map_err(|error| validator.reject(field, error.to_string(), "name an AvailabilityGroup"))
         .ok()?;
     Some((name, endpoint.map(Into::into)))
-}
-
-/// Reads `spec.geo` alone, whatever is wrong with other fields.
-pub fn parse_geo(object: &RollingUpgrade) -> Option<Geo> {
-    geo(&mut Validator::default(), object)
-}
-
-fn geo(validator: &mut Validator, object: &RollingUpgrade) -> Option<Geo> {
-    let wanted = object.spec.geo.as_ref()?;
-    let mut place = |field: &str, wanted: &spec::GeoSlot| {
-        let spec::GeoSlot { availability_group, namespace, endpoint } = wanted.clone();
-        let (group, endpoint) =
-            slot(validator, field, &UpgradeSlot { availability_group, endpoint: Some(endpoint) })?;
-        let namespace = namespace.or_else(|| object.metadata.namespace.clone()).unwrap_or_default();
-        names::object(validator, &format!("{field}.namespace"), &namespace);
-        Some(Place { group, namespace, endpoint: endpoint? })
-    };
-    let production = place("spec.geo.production", &wanted.production);
-    let stage = place("spec.geo.stage", &wanted.stage);
-    let groups = [
-        &object.spec.production.availability_group,
-        &object.spec.stage.availability_group,
-        &wanted.production.availability_group,
-        &wanted.stage.availability_group,
-    ];
-    validator.require(
-        BTreeSet::from(groups).len() == groups.len(),
-        "spec.geo",
-        "must name two more groups, with names that are unique across namespaces",
-        "name the groups of the other region",
-    );
-    Some(Geo {
-        production: production?,
-        stage: stage?,
-        required: wanted.require_dr_before_switch.unwrap_or(true),
-    })
 }
 
 fn differ(validator: &mut Validator, spec: &RollingUpgradeSpec) {
@@ -351,8 +315,6 @@ mod tests {
             spec["stage"] = spec["production"].clone();
             spec["traffic"]["service"] = "shop-v1".into();
             spec["traffic"]["extraSelector"] = json!({ "tier": "web,app=other" });
-            spec["geo"] = json!({ "production": spec["production"], "stage": spec["production"] });
-            spec["geo"]["stage"]["namespace"] = "a/b".into();
             spec["readOnly"] =
                 json!({ "maximumSeconds": 10, "drainSeconds": 10, "allowedLogins": ["sa"] });
             spec["verify"] = json!([{ "database": "master", "query": "SELECT 1", "expect": "1" }]);
@@ -366,8 +328,6 @@ mod tests {
             "spec.readOnly.drainSeconds",
             "spec.readOnly.allowedLogins[0]",
             "spec.verify[0].database",
-            "spec.geo must name two more groups",
-            "spec.geo.stage.namespace",
         ] {
             assert!(message.contains(field), "{field} is not in: {message}");
         }

@@ -338,9 +338,10 @@ pub struct AvailabilityGroupSpec {
     pub configuration: BTreeMap<String, Scalar>,
     /// Client Service settings, such as type and annotations.
     pub services: Option<Services>,
-    /// Deprecated: use `spec.twin`. Other namespaces whose `RollingUpgrade`s may name this group in
-    /// `spec.geo`, such as `shop`. Name only those that you trust fully: they put databases and
-    /// logins on its instances. Default: none.
+    /// No longer supported, and cannot be set. In a stored group, it keeps port 5022 open for these
+    /// namespaces.
+    #[x_kube(validation = Rule::new("oldSelf.hasValue()").optional_old_self(true)
+        .message("spec.upgradesFrom is no longer supported; use spec.twin instead"))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20), inner(length(min = 1, max = 63)))]
     pub upgrades_from: Vec<String>,
@@ -582,14 +583,5 @@ impl AvailabilityGroup {
             matches!(status.role, Some(GroupRole::Production | GroupRole::Follower))
                 && status.databases.iter().any(|database| database.known)
         })
-    }
-
-    /// Whether the `RollingUpgrade`s of a namespace may use this group.
-    pub fn admits_upgrades_from(&self, namespace: &str) -> bool {
-        self.metadata
-            .namespace
-            .iter()
-            .chain(&self.spec.upgrades_from)
-            .any(|admitted| admitted == namespace)
     }
 }

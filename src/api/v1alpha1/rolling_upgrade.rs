@@ -83,21 +83,9 @@ use std::collections::BTreeMap;
                has(self.traffic.service) == has(oldSelf.traffic.service) && \
                (!has(self.traffic.service) || self.traffic.service == oldSelf.traffic.service) && \
                has(self.traffic.database) == has(oldSelf.traffic.database) && \
-               (!has(self.traffic.database) || self.traffic.database == oldSelf.traffic.database) \
-               && (!has(oldSelf.geo) || has(self.geo) && \
-               self.geo.production == oldSelf.geo.production && self.geo.stage == \
-               oldSelf.geo.stage)")
-    .message("spec.production, spec.stage, the names in spec.traffic and the copies in spec.geo \
-              cannot be changed; create a new RollingUpgrade"))]
-#[x_kube(validation =
-    Rule::new("!has(self.geo) || [self.production.availabilityGroup, \
-               self.stage.availabilityGroup, self.geo.production.availabilityGroup, \
-               self.geo.stage.availabilityGroup].all(one, [self.production.availabilityGroup, \
-               self.stage.availabilityGroup, self.geo.production.availabilityGroup, \
-               self.geo.stage.availabilityGroup].exists_one(other, other == one))")
-    .message("spec.geo must name two more groups, with names that are unique across namespaces: \
-              a distributed availability group identifies its members by name")
-    .field_path(".geo"))]
+               (!has(self.traffic.database) || self.traffic.database == oldSelf.traffic.database)")
+    .message("spec.production, spec.stage and the names in spec.traffic cannot be changed; create \
+              a new RollingUpgrade"))]
 #[serde(rename_all = "camelCase")]
 pub struct RollingUpgradeSpec {
     /// The current version. If its group has a twin, the stage needs one too, and the twins'
@@ -105,10 +93,11 @@ pub struct RollingUpgradeSpec {
     pub production: UpgradeSlot,
     /// The new version.
     pub stage: UpgradeSlot,
-    /// Deprecated: give both groups a `spec.twin`, and apply a `RollingUpgrade` of the same name in
-    /// the twins' cluster. Disaster recovery (DR) copies of production and stage in another region
-    /// of this cluster. Default: none.
-    pub geo: Option<Geo>,
+    /// No longer supported, and cannot be set. A stored upgrade that has it does not switch users.
+    #[schemars(extend("type" = "object", "x-kubernetes-preserve-unknown-fields" = true))]
+    #[x_kube(validation = Rule::new("oldSelf.hasValue()").optional_old_self(true)
+        .message("spec.geo is no longer supported; give both groups a spec.twin instead"))]
+    pub geo: Option<serde_json::Map<String, serde_json::Value>>,
     /// The Services that the switch routes to the new version.
     pub traffic: Traffic,
     /// How the databases get to the stage: DistributedGroup, or LogBackups, which needs
@@ -167,37 +156,6 @@ pub struct UpgradeSlot {
     /// application runs in the cluster.
     #[schemars(length(min = 1, max = 63))]
     pub endpoint: Option<String>,
-}
-
-/// Copies of production and of the stage in another region.
-#[skip_serializing_none]
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-#[serde(rename_all = "camelCase")]
-pub struct Geo {
-    /// The DR copy of production.
-    pub production: GeoSlot,
-    /// The DR copy of the stage, which protects the new version after the switch.
-    pub stage: GeoSlot,
-    /// If true, the switch waits until both DR copies have every production commit, and the stage's
-    /// copy has the script's changes. Default: true.
-    pub require_dr_before_switch: Option<bool>,
-}
-
-/// One deployment of the application with its group, in another region.
-#[skip_serializing_none]
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-#[serde(rename_all = "camelCase")]
-pub struct GeoSlot {
-    /// The `AvailabilityGroup` of this copy.
-    #[schemars(length(min = 1, max = 40))]
-    pub availability_group: String,
-    /// Namespace of the group and the Service. A group in another namespace must list the upgrade's
-    /// namespace in `spec.upgradesFrom`. Default: the upgrade's namespace.
-    #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
-    pub namespace: Option<String>,
-    /// The Service of this copy's application.
-    #[schemars(length(min = 1, max = 63))]
-    pub endpoint: String,
 }
 
 /// The Services that the switch routes to the new version.

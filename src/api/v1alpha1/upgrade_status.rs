@@ -96,10 +96,9 @@ pub struct OldClient {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct EndpointStatus {
-    /// Service name, or `namespace/name` if in another namespace.
+    /// Service name.
     pub name: String,
-    /// Online (receives user traffic), Standby (with `spec.geo`, for use if this region is lost) or
-    /// Offline.
+    /// Online (receives user traffic) or Offline.
     pub traffic: String,
     /// Ready pods out of all pods: `2/2`.
     pub ready: Option<String>,

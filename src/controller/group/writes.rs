@@ -16,8 +16,7 @@ use crate::{
         watch::{cache::Cache, snapshot::Snapshot},
     },
     decide::{
-        Observation, Reason, Step, backup, deprecated, desired, diagnose::list, reason::Severity,
-        twin, writers,
+        Observation, Reason, Step, backup, desired, diagnose::list, reason::Severity, twin, writers,
     },
     k8s::{Error, Kube, manager},
     model::{
@@ -262,13 +261,6 @@ impl KubeWriter {
     /// Sends an event about the group.
     pub fn announce(&self, reason: Reason, message: &str) {
         self.event(reason.severity(), reason, message);
-        if let Some(deprecated) = deprecated::REASONS.of(reason.as_str()) {
-            self.event(
-                reason.severity(),
-                deprecated,
-                &format!("{message} (this reason is deprecated: use {reason})"),
-            );
-        }
     }
 
     /// Emits an event about the group. Unlike `announce`, it accepts any type of reason, such as

@@ -3,14 +3,17 @@
 
 use super::{ReadContext, Reader};
 use crate::{
-    api::v1alpha1::status::Upgrade,
+    api::{RollingUpgrade, v1alpha1::status::Upgrade},
     controller::{
         shared::{ErrorEvents, Shared, UNREAD},
         watch::objects::WatchedGroup,
     },
+    decide::{Observation, upgrade::Record},
     k8s,
     model::{ActiveUpgrade, FenceState, Slot, stage_fence::StageState},
 };
+use serde::Deserialize as _;
+use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,6 +28,8 @@ pub struct UpgradeCheck {
     gone: Option<String>,
     /// Since when it has been missing.
     missing: Option<Instant>,
+    /// UID of an upgrade whose spec is known to name this group.
+    named_by: Option<String>,
     errors: ErrorEvents,
 }
 
@@ -47,13 +52,32 @@ impl Reader for UpgradeCheck {
         {
             self.errors.failed(shared, object, UNREAD, &error);
         }
-        // An upgrade that is not admitted any more cannot release the group itself.
-        let is_barred = upgrade.fence.is_none() && !object.admits_upgrades_from(&upgrade.namespace);
-        observation.upgrade_gone = self.gone.as_ref() == Some(&upgrade.uid) || is_barred;
+        observation.upgrade_gone = self.gone.as_ref() == Some(&upgrade.uid);
+        let is_plain = upgrade.fence.is_none() && upgrade.stage_fence.is_none();
+        if is_plain && !observation.upgrade_gone && self.named_by.as_ref() != Some(&upgrade.uid) {
+            self.end_claim_of_copy(shared, observation).await;
+        }
     }
 }
 
 impl UpgradeCheck {
+    /// A copy of the removed `spec.geo` is claimed by an upgrade that does not name it, and that
+    /// will never release it. For the copy, that upgrade is over.
+    async fn end_claim_of_copy(&mut self, shared: &Shared, observation: &mut Observation) {
+        let Some(claim) = &mut observation.upgrade else { return };
+        let found = shared.kube.get::<RollingUpgrade>(&claim.namespace, &claim.name).await;
+        let Ok(Some(upgrade)) = found else { return };
+        let mut named = [&upgrade.spec.production, &upgrade.spec.stage].into_iter();
+        if named.any(|slot| slot.availability_group == observation.group.name.as_str()) {
+            self.named_by = Some(claim.uid.clone());
+            return;
+        }
+        let record = json!(upgrade.status.and_then(|status| status.record));
+        let is_switched = Record::deserialize(record).is_ok_and(|record| record.is_switched());
+        claim.switched |= claim.slot == Slot::Stage && is_switched;
+        observation.upgrade_gone = true;
+    }
+
     async fn ask(&mut self, shared: &Shared, upgrade: &ActiveUpgrade) -> Result<(), k8s::Error> {
         self.asked = Some(Instant::now());
         let exists =

@@ -167,9 +167,7 @@ impl Executor for UpgradeActor<'_> {
                 &proof.in_words(&at.replica),
             );
         }
-        let mut all = self.observation.instances.values();
-        let instances =
-            all.find(|it| it.group.name == at.group && it.group.namespace == at.namespace);
+        let instances = self.observation.instances.values().find(|of| of.group.name == at.group);
         let instances = instances.ok_or_else(|| Error::Retry("its group is gone".into()))?.clone();
         Ok((instances, self.statements(&at.group, statement).await?))
     }
@@ -315,12 +313,8 @@ impl UpgradeActor<'_> {
     /// upgrade is refused.
     async fn claim(&self, slot: Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
         let desired = &self.observation.desired;
-        let copy = desired.copy(slot);
-        let name = copy.map_or(&desired.slot(slot).0, |copy| &copy.group);
-        let namespace = copy.map_or(&desired.namespace, |copy| &copy.namespace);
-        let group = self.shared.kube.group(namespace, name.as_str()).await?;
-        let Some(group) = group.filter(|group| group.admits_upgrades_from(&desired.namespace))
-        else {
+        let (name, _) = desired.slot(slot);
+        let Some(group) = self.shared.kube.group(&desired.namespace, name.as_str()).await? else {
             return Err(k8s::Error::Retry(format!("AvailabilityGroup {name} does not exist")));
         };
         match upgrade_of(&group) {

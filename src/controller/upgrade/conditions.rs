@@ -9,9 +9,7 @@ use crate::{
         diagnose::list,
         observation::upgrade::UpgradeStep,
         reason::Effect,
-        upgrade::{
-            ONLY_COPIES, Reason, Record, UpgradeObservation, need_for_old_version, protected,
-        },
+        upgrade::{ONLY_COPIES, Reason, Record, UpgradeObservation, need_for_old_version},
     },
     model::{FenceState, condition::ConditionType, upgrade::RehearsalMode},
 };
@@ -52,10 +50,6 @@ pub fn all(
         all.push(fact(ConditionType::ProductionReadOnly, read_only(observation, record)));
         all.push(fact(ConditionType::StageSynchronized, synchronized(observation, record)));
         all.push(fact(ConditionType::RollbackPossible, rollback(observation, record)));
-    }
-    if let Some((follows, why)) = protected(observation, record) {
-        let reason = if follows { "Follows" } else { "Behind" };
-        all.push(condition(ConditionType::DrProtected, follows, reason, &why));
     }
     let (is_safe, why) = safe_to_retire(observation, record, message, status);
     all.push(match only_copies(observation).filter(|_| is_safe) {

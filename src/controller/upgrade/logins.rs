@@ -71,15 +71,10 @@ impl Logins {
     }
 }
 
-/// Production's primary, and the replicas with data of the other groups, as far as they answer.
+/// Production's primary, and the replicas with data of the stage, as far as they answer.
 fn compared(observation: &mut UpgradeObservation) -> BTreeMap<ReplicaKey, &mut LinkProbe> {
-    let mut slots = vec![
-        (Slot::Production, &mut observation.production),
-        (Slot::Stage, &mut observation.stage),
-    ];
-    if let Some(geo) = &mut observation.geo {
-        slots.extend([(Slot::ProductionDr, &mut geo.production), (Slot::StageDr, &mut geo.stage)]);
-    }
+    let slots =
+        [(Slot::Production, &mut observation.production), (Slot::Stage, &mut observation.stage)];
     let mut compared = BTreeMap::new();
     for (slot, place) in slots {
         let Some(group) = &mut place.found else { continue };

@@ -34,12 +34,11 @@ impl<'a> ObjectWriter<'a> {
         let desired = &self.observed.desired;
         let Some(name) = &desired.traffic else { return Ok(()) };
         if self.observed.traffic.as_ref().is_some_and(|it| it.selector_managers.is_some()) {
-            let fields = upgrade::traffic_selector(desired, name, endpoint, selector);
+            let fields = upgrade::traffic_selector(desired, name, selector);
             return self.kube.set_selector(&fields).await;
         }
         let ports = self.observed.services.get(endpoint).map(|it| it.ports.as_slice());
-        let service =
-            upgrade::traffic_service(desired, name, endpoint, selector, ports.unwrap_or_default());
+        let service = upgrade::traffic_service(desired, name, selector, ports.unwrap_or_default());
         self.kube.apply(&self.labelled(service)).await
     }
 

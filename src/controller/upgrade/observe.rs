@@ -20,8 +20,8 @@ use crate::{
         upgrade::{
             self, Record, UpgradeObservation,
             observation::{
-                CertificateProblem, DatabaseServices, Endpoint, GeoFacts, ScriptFacts,
-                ScriptJobState, SlotFacts,
+                CertificateProblem, DatabaseServices, Endpoint, ScriptFacts, ScriptJobState,
+                SlotFacts,
             },
             rehearsal::{Rehearsal, RehearsalPhase},
         },
@@ -32,11 +32,11 @@ use crate::{
     },
     model::{
         DatabaseName, GroupName, GroupRole, ReplicaName, Slot,
-        upgrade::{self as model, DesiredUpgrade, Place},
+        upgrade::{self as model, DesiredUpgrade},
     },
     resources::{OWN_IMAGE, upgrade::job_name},
 };
-use futures::future::{join_all, join3};
+use futures::future::join;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::{Discriminant, discriminant},
@@ -66,8 +66,6 @@ struct Surroundings {
 pub struct Observer {
     production: SlotObserver,
     stage: SlotObserver,
-    /// The copies that `spec.geo` names.
-    copies: [SlotObserver; 2],
     pub logins: Logins,
     pub transfer: TransferObserver,
     /// What was read in the logs of a primary.
@@ -117,39 +115,18 @@ impl Observer {
             Some(record) => record.inputs.databases.clone(),
             None => retired_databases(shared, &desired.namespace, old).unwrap_or_default(),
         };
-        let production = self.production.observe(
-            shared,
-            &desired.namespace,
-            (&desired.namespace, old),
-            &databases,
-        );
-        let stage =
-            self.stage.observe(shared, &desired.namespace, (&desired.namespace, new), &databases);
-        let places: Vec<_> =
-            desired.geo.iter().flat_map(|geo| [&geo.production, &geo.stage]).collect();
-        let mut copies = Vec::new();
-        for (observer, place) in self.copies.iter_mut().zip(&places) {
-            copies.push(observer.observe(
-                shared,
-                &desired.namespace,
-                (&place.namespace, &place.group),
-                &databases,
-            ));
-        }
+        let namespace = &desired.namespace;
         // Noted before the probes. A group that is created meanwhile would seem to be invalid.
-        let own = [old, new].map(|group| (desired.namespace.as_str(), group));
-        let elsewhere = places.iter().map(|place| (place.namespace.as_str(), &place.group));
-        let mut existing = Vec::from_iter(own.into_iter().chain(elsewhere));
-        existing.retain(|(namespace, group)| exists(shared, &desired.namespace, namespace, group));
-        let (production, stage, copies) =
-            Box::pin(join3(production, stage, join_all(copies))).await;
-        let admitted: Vec<_> = places
-            .iter()
-            .zip(&copies)
-            .filter_map(|(place, copy)| copy.as_ref().and(Some(*place)))
-            .collect();
+        let exists =
+            |name: &GroupName| shared.stores.groups.get(namespace, name.as_str()).is_some();
+        let existed = [exists(old), exists(new)];
+        let (production, stage) = Box::pin(join(
+            self.production.observe(shared, namespace, old, &databases),
+            self.stage.observe(shared, namespace, new, &databases),
+        ))
+        .await;
         let step = UpgradeStep::of(record.as_ref());
-        let surroundings = self.surroundings(shared, &desired, &admitted, step).await?;
+        let surroundings = self.surroundings(shared, &desired, step).await?;
         let (job, job_has_other_image) =
             match record.as_ref().filter(|record| record.cutover.leader().is_none()) {
                 Some(record) if step == UpgradeStep::RunningScript || record.is_starting() => {
@@ -164,31 +141,17 @@ impl Observer {
         self.unchanged.take_if(|(before, _)| *before != now);
         let lasting = self.unchanged.get_or_insert((now, Instant::now())).1.elapsed();
         let mut instances = BTreeMap::new();
-        let mut slot_facts =
-            |slot, (namespace, group): (&str, &GroupName), observed, service: Option<String>| {
-                let (found, access) = Option::unzip(observed);
-                instances.extend(access.map(|access| (slot, access)));
-
-                SlotFacts {
-                    group: group.to_string(),
-                    is_invalid: found.is_none() && existing.contains(&(namespace, group)),
-                    found,
-                    endpoint: service.map(|service| endpoint(&surroundings, &service)),
-                }
-            };
-        let [production, stage] =
-            [(Slot::Production, production), (Slot::Stage, stage)].map(|(slot, observed)| {
-                let (group, service) = desired.slot(slot);
-                slot_facts(slot, (&desired.namespace, group), observed, service.clone())
-            });
-        let mut copies = copies.into_iter();
-        let mut copy = |slot, place: &Place| {
-            let service = Some(service_name(&desired, place));
-            slot_facts(slot, (&place.namespace, &place.group), copies.next().flatten(), service)
-        };
-        let geo = desired.geo.as_ref().map(|geo| GeoFacts {
-            production: copy(Slot::ProductionDr, &geo.production),
-            stage: copy(Slot::StageDr, &geo.stage),
+        let slots = [(Slot::Production, production, existed[0]), (Slot::Stage, stage, existed[1])];
+        let [production, stage] = slots.map(|(slot, observed, existed)| {
+            let (group, service) = desired.slot(slot);
+            let (found, access) = Option::unzip(observed);
+            instances.extend(access.map(|access| (slot, access)));
+            SlotFacts {
+                group: group.to_string(),
+                is_invalid: found.is_none() && existed,
+                found,
+                endpoint: service.as_ref().map(|service| endpoint(&surroundings, service)),
+            }
         });
         let mut database = None;
         if let Some(name) = &desired.database {
@@ -209,7 +172,6 @@ impl Observer {
             production,
             stage,
             successor: record.as_ref().and_then(|record| successor(shared, &desired, record)),
-            geo,
             traffic: traffic::service(&surroundings.services, &desired),
             database,
             dry_run: None,
@@ -275,20 +237,15 @@ impl Observer {
 
     /// Why one of the groups of the last observation may not be touched.
     pub fn too_new(&self) -> Option<String> {
-        [&self.production, &self.stage]
-            .into_iter()
-            .chain(&self.copies)
-            .find_map(|slot| slot.too_new.clone())
+        self.production.too_new.clone().or_else(|| self.stage.too_new.clone())
     }
 
     /// Reads the Services and the script. It does so in every reconcile of a step that depends on
-    /// them, and every few seconds in others. `copies` are those of `spec.geo` that admit the
-    /// upgrade.
+    /// them, and every few seconds in others.
     async fn surroundings(
         &mut self,
         shared: &Shared,
         desired: &DesiredUpgrade,
-        copies: &[&Place],
         step: UpgradeStep,
     ) -> Result<Surroundings, Error> {
         let is_needed = matches!(
@@ -310,16 +267,8 @@ impl Observer {
         let of_database = desired.database.iter().flat_map(GroupName::client_services);
         let names: Vec<_> =
             desired.traffic.iter().chain(endpoints).cloned().chain(of_database).collect();
-        let mut services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
+        let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
         let unselected = traffic::unselected(&shared.kube, desired, &services).await?;
-        for place in copies {
-            let found = shared
-                .kube
-                .services_with_pods(&place.namespace, std::slice::from_ref(&place.endpoint))
-                .await?;
-            services
-                .extend(found.into_values().map(|service| (service_name(desired, place), service)));
-        }
         let (script, script_files) = match &self.surroundings {
             // A change of the script counts no more then.
             Some((_, known)) if step.is_read_only() => {
@@ -420,21 +369,9 @@ fn sa_password_differs(instances: &BTreeMap<Slot, Instances>) -> bool {
     generated(Slot::Production).zip(generated(Slot::Stage)).is_some_and(|(old, new)| old != new)
 }
 
-/// Whether a group exists, as far as an upgrade in the namespace `from` may know.
-fn exists(shared: &Shared, from: &str, namespace: &str, group: &GroupName) -> bool {
-    shared.stores.group(&(namespace.into(), group.to_string())).is_some_and(|guarded| {
-        namespace == from || guarded.0.as_ref().is_ok_and(|it| it.admits_upgrades_from(from))
-    })
-}
-
 /// The rehearsal that is under way.
 fn rehearsal(record: &Record) -> Option<&Rehearsal> {
     record.open_rehearsal().filter(|_| record.step == UpgradeStep::Rehearsing)
-}
-
-/// The name of a copy's Service, with its namespace if that is another one.
-fn service_name(desired: &DesiredUpgrade, place: &Place) -> String {
-    if place.namespace == desired.namespace { place.endpoint.clone() } else { place.address() }
 }
 
 fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {

@@ -41,12 +41,6 @@ pub async fn report(
     if plan.reason.has(Effect::Announced) && is_new && !is_shown {
         shared.announce(object, warns, plan.reason, &plan.message);
     }
-    if object.spec.geo.is_some() && !std::mem::replace(&mut state.has_warned, true) {
-        let message = "spec.geo is deprecated but still works; for the next upgrade, set \
-                       spec.twin on production and stage, and apply a RollingUpgrade of the same \
-                       name in their twins' cluster";
-        shared.announce(object, true, Reason::Deprecated, message);
-    }
     let record = spec::record_of(object).ok().flatten();
     let failing = warnings::failing(&state.failures.all());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();

@@ -55,19 +55,19 @@ pub struct SlotObserver {
 
 impl SlotObserver {
     /// Observes a group, and gives access to its instances. `None`: the group does not exist, its
-    /// spec cannot be read, it is too new, or it admits no upgrades of the namespace `from`.
+    /// spec cannot be read, or it is too new.
     pub async fn observe(
         &mut self,
         shared: &Shared,
-        from: &str,
-        (namespace, name): (&str, &GroupName),
+        namespace: &str,
+        name: &GroupName,
         databases: &BTreeSet<DatabaseName>,
     ) -> Option<(Participant, Instances)> {
         let too_new =
             shared.stores.groups.get(namespace, name.as_str()).and_then(|group| group.too_new);
         self.too_new = too_new.map(|too_new| format!("the status of {name} {too_new}"));
         let guarded = shared.stores.group(&(namespace.into(), name.to_string()))?;
-        let object = guarded.0.as_ref().ok().filter(|group| group.admits_upgrades_from(from))?;
+        let object = guarded.0.as_ref().ok()?;
         if self.too_new.is_some() {
             return None;
         }

@@ -7,10 +7,7 @@ use crate::{
         observation::upgrade::UpgradeStep,
         upgrade::{Reason, Record},
     },
-    model::{
-        GroupName,
-        upgrade::{DesiredUpgrade, Geo},
-    },
+    model::{GroupName, upgrade::DesiredUpgrade},
 };
 
 /// The record in a status. The record says what was done already, so nothing may happen while it
@@ -47,20 +44,8 @@ pub fn read(
     });
     let parsed = api::parse_upgrade(object).map_err(|errors| errors.to_string());
     let Some(attempt) = attempt else { return Ok((record, parsed?, None)) };
-    let mut frozen = attempt.inputs.desired.clone();
+    let frozen = attempt.inputs.desired.clone();
     let over = attempt.step == UpgradeStep::Succeeded;
-    if let Some(Geo { required, .. }) = frozen.geo {
-        // Only the spec names the copies, for the reason given at `is_of`. The CRD of format 2
-        // drops them there.
-        frozen.geo = api::parse_geo(object).map(|geo| Geo { required, ..geo });
-        if frozen.geo.is_none() && !over {
-            return Err(
-                "spec.geo was removed during this attempt; upgrade halted. To fix: reapply the \
-                 manifests of the upgrade and its groups"
-                    .into(),
-            );
-        }
-    }
     let desired = match parsed {
         Ok(desired) => desired,
         Err(errors) => return Ok((record, frozen, Some(errors))),

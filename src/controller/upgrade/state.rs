@@ -22,8 +22,6 @@ pub struct UpgradeState {
     pub failures: Failures,
     pub last_status: Option<RollingUpgradeStatus>,
     pub written_at: Option<Instant>,
-    /// Whether an event has said that the spec has a deprecated field.
-    pub has_warned: bool,
     pub errors: ErrorEvents,
     pub requeue: Requeue<Reason>,
 }

@@ -141,24 +141,18 @@ fn without_backup(
 
 fn endpoints(observation: &UpgradeObservation) -> Vec<EndpointStatus> {
     let online = online(observation);
-    let standby = observation.traffic.as_ref().and_then(|traffic| traffic.standby.as_ref());
-    let traffic = |slot| match observation.desired.copy(slot) {
-        None if online == Some(slot) => "Online",
-        Some(copy) if standby == Some(&copy.address()) => "Standby",
-        _ => "Offline",
-    };
     let line = |(slot, facts): (model::Slot, &SlotFacts)| {
         let endpoint = facts.endpoint.as_ref()?;
         Some(EndpointStatus {
             name: endpoint.name.clone(),
-            traffic: traffic(slot).into(),
+            traffic: if online == Some(slot) { "Online" } else { "Offline" }.into(),
             ready: endpoint
                 .selector
                 .as_ref()
                 .map(|_| format!("{}/{}", endpoint.ready, endpoint.pods)),
         })
     };
-    observation.slots().chain(observation.copies()).filter_map(line).collect()
+    observation.slots().filter_map(line).collect()
 }
 
 /// The name of the part of the read-only time to which a step belongs (docs/design/upgrades.md,

@@ -16,10 +16,7 @@ use crate::{
         Group, GroupName, ReplicaName,
         upgrade::{DesiredUpgrade, OFFERED},
     },
-    resources::{
-        self,
-        upgrade::{STANDBY, UPGRADE},
-    },
+    resources::{self, upgrade::UPGRADE},
 };
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
@@ -51,7 +48,6 @@ pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<Tr
     let is_offered = label(service, OFFERED) == Some("true");
     Some(TrafficFacts {
         selector: service.selector.clone(),
-        standby: service.annotations.get(STANDBY).cloned(),
         ours: is_offered || is_by_quorate(service) && label(service, UPGRADE).is_some(),
         selector_managers: is_offered.then(|| service.selector_managers.clone()),
         leads_to,

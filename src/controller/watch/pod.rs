@@ -77,6 +77,7 @@ impl WatchedPod {
             admin_secret: server(&pod).and_then(admin_secret),
             revision: pod.labels().get(resources::REVISION).cloned(),
             unstarted: status.is_none_or(has_never_run),
+            init_fails: init_fails(&pod),
             restarts: status
                 .map_or(0, |status| u32::try_from(status.restart_count).unwrap_or_default()),
             has_newer_files: error.contains(PodFacts::NEWER_FILES),
@@ -115,6 +116,17 @@ impl WatchedPod {
 pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
     let statuses = pod.status.as_ref()?.container_statuses.as_ref()?;
     statuses.iter().find(|status| status.name == resources::CONTAINER)
+}
+
+fn init_fails(pod: &Pod) -> bool {
+    let mut all = pod.status.iter().flat_map(|status| &status.init_container_statuses).flatten();
+    all.any(|init| {
+        let mut ends = [&init.state, &init.last_state].into_iter().flatten();
+        !init.ready
+            && ends
+                .find_map(|state| state.terminated.as_ref())
+                .is_some_and(|end| end.exit_code != 0)
+    })
 }
 
 fn unready_sidecars(pod: &Pod) -> Vec<String> {

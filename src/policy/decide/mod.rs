@@ -6,7 +6,6 @@ mod bootstrap;
 pub mod clone;
 mod common_parts;
 mod condition;
-pub mod deprecated;
 pub mod desired;
 pub mod diagnose;
 pub mod diagnosis;

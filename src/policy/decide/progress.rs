@@ -24,7 +24,8 @@ pub fn may_have_work(observation: &Observation, name: &ReplicaName, is_working: 
     let is_behind = |copy: &GroupDatabase| {
         copy.behind.values().any(|it| it.send_queue > 0 || it.redo_queue > 0)
     };
-    let is_linked = twin::is_involved(observation) || observation.upgrade.is_some();
+    let has_geo_link = facts.group.as_ref().is_some_and(|group| group.geo_link.is_some());
+    let is_linked = twin::is_involved(observation) || observation.upgrade.is_some() || has_geo_link;
     let is_primary = observation.settled_primary() == Some(name);
     let is_short = observation.fullest_volume.iter().any(|(_, it)| it.free < it.size / 10);
     facts.server.has_long_request

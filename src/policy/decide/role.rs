@@ -108,7 +108,7 @@ fn first(observation: &Observation) -> GroupRole {
 
 fn holds(cause: RoleCause, role: GroupRole, observation: &Observation) -> bool {
     let claim = observation.upgrade.as_ref();
-    let as_stage = claim.filter(|it| matches!(it.slot, Slot::Stage | Slot::StageDr));
+    let as_stage = claim.filter(|it| it.slot == Slot::Stage);
     let as_production = claim.filter(|_| as_stage.is_none());
     let fence = as_production.and_then(|it| it.fence.as_ref()).map(|it| it.state);
     let twin = twin_state(observation);

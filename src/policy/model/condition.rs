@@ -42,5 +42,4 @@ pub enum ConditionType {
     StageSynchronized,
     RollbackPossible,
     SafeToRetire,
-    DrProtected,
 }

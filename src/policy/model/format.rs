@@ -25,8 +25,9 @@ pub struct Format {
 pub struct TooNew(Format);
 
 impl Format {
-    /// What this program writes.
-    pub const CURRENT: Self = Self { number: 6, needs: 2 };
+    /// What this program writes. The last release can read it, so that the operators of twins may
+    /// be updated one after the other.
+    pub const CURRENT: Self = Self { number: 6, needs: 5 };
     /// Formats 1 and 2 carry no number, and are known by what they hold.
     pub const FIRST: Self = Self { number: 1, needs: 1 };
     pub const SECOND: Self = Self { number: 2, needs: 2 };

@@ -374,7 +374,7 @@ pub struct Pods {
     /// `services.allowFrom`: the peers of a NetworkPolicy that may connect to SQL Server. `None`:
     /// every client may connect.
     pub allow_from: Option<Vec<serde_json::Value>>,
-    /// Other namespaces whose upgrades may link their groups to this one.
+    /// The namespaces of a stored `spec.upgradesFrom`. A link may still need their access.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub upgrades_from: Vec<String>,
 }

@@ -48,16 +48,15 @@ pub struct ActiveUpgrade {
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
+// The last two are in statuses of format 1.
+#[schemars(extend("enum" = ["Production", "Stage", "ProductionDr", "StageDr"]))]
 pub enum Slot {
     // The group that serves users until the switch. It stays primary during the whole upgrade.
+    #[serde(alias = "ProductionDr")]
     Production,
     // The group that holds a copy of production's databases. The script runs there.
+    #[serde(alias = "StageDr")]
     Stage,
-    // The copy of production that `spec.geo` names. A claim with this or the next value is read,
-    // but never written: the release of format 2 could not read its group.
-    ProductionDr,
-    // The copy of the stage that `spec.geo` names.
-    StageDr,
 }
 
 /// A logon trigger on every replica that holds data. On the primary it refuses every login that is
@@ -175,12 +174,13 @@ pub struct DesiredUpgrade {
     pub namespace: String,
     pub uid: String,
     /// The group and the Service of each version of the application: first production, then the
-    /// stage. Format 3 requires a text for each Service, also for `traffic`.
+    /// stage. A Service that the spec does not name is stored as an empty text.
     #[serde(with = "As::<[(Same, NoneAsEmptyString); 2]>")]
     #[schemars(with = "[(GroupName, String); 2]")]
     pub slots: [(GroupName, Option<String>); 2],
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub geo: Option<Geo>,
+    /// Whether it has `spec.geo`, which is no longer carried out.
+    #[serde(default, deserialize_with = "is_present", skip_serializing_if = "std::ops::Not::not")]
+    pub geo: bool,
     /// The name of the Service that users reach.
     #[serde(alias = "front", with = "As::<NoneAsEmptyString>")]
     #[schemars(with = "String")]
@@ -241,56 +241,16 @@ pub struct DesiredUpgrade {
 /// In `spec.allowedDifferences`, this stands for the jobs on the instances.
 pub const AGENT_JOBS: &str = "agentJobs";
 
-/// What `spec.geo` asks for: copies of production and of the stage in another region of this
-/// cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Geo {
-    pub production: Place,
-    pub stage: Place,
-    /// Whether the switch waits until the copies have the barrier and what the script did.
-    pub required: bool,
-}
-
-/// A group, and the Service of the application that uses it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Place {
-    pub group: GroupName,
-    pub namespace: String,
-    pub endpoint: String,
-}
-
-impl Place {
-    /// The Service as `namespace/name`.
-    pub fn address(&self) -> String {
-        format!("{}/{}", self.namespace, self.endpoint)
-    }
+/// Up to format 5, a record has the whole of `spec.geo`.
+fn is_present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    Ok(Option::<serde::de::IgnoredAny>::deserialize(deserializer)?.is_some())
 }
 
 impl DesiredUpgrade {
-    /// The copy in this slot. `None`: the slot is not that of a copy, or there is no `spec.geo`.
-    pub fn copy(&self, slot: Slot) -> Option<&Place> {
-        let geo = self.geo.as_ref()?;
-        match slot {
-            Slot::ProductionDr => Some(&geo.production),
-            Slot::StageDr => Some(&geo.stage),
-            Slot::Production | Slot::Stage => None,
-        }
-    }
-
-    /// The Service that takes the place of this endpoint when the region is lost.
-    pub fn standby(&self, endpoint: &str) -> Option<String> {
-        let slot = if self.slot(Slot::Production).1.as_deref() == Some(endpoint) {
-            Slot::ProductionDr
-        } else {
-            Slot::StageDr
-        };
-        self.copy(slot).map(Place::address)
-    }
-
     /// The group and the Service of one version.
     pub fn slot(&self, slot: Slot) -> &(GroupName, Option<String>) {
         let [production, stage] = &self.slots;
-        if matches!(slot, Slot::Production | Slot::ProductionDr) { production } else { stage }
+        if slot == Slot::Production { production } else { stage }
     }
 
     /// Seconds that production may be read-only.
@@ -349,6 +309,7 @@ impl DesiredUpgrade {
     pub fn differs(&self, other: &Self) -> bool {
         let none = BTreeSet::new;
         let plain = |it: &Self| Self {
+            geo: false,
             manual: none(),
             approved: none(),
             abort: false,
@@ -487,8 +448,7 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Whether this is the expected answer. `5.0` is the deprecated way to expect the whole number
-    /// 5.
+    /// Whether this is the expected answer.
     pub fn accepts(&self, value: &str) -> bool {
         let is_bit = matches!((self.expect.as_str(), value), ("true", "1") | ("false", "0"));
         // YAML drops the zeros at the end of `12.50`.
@@ -497,10 +457,7 @@ impl Verification {
         let is_same_number = is_decimal
             && value.parse::<f64>().is_ok()
             && value.trim_end_matches('0').trim_end_matches('.') == self.expect;
-        self.expect == value
-            || is_bit
-            || is_same_number
-            || self.expect.strip_suffix(".0") == Some(value) && value.parse::<i128>().is_ok()
+        self.expect == value || is_bit || is_same_number
     }
 }
 
@@ -537,10 +494,11 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_number_may_be_expected_with_a_fraction_of_zero() {
+    fn zeros_at_the_end_of_an_answer_do_not_count() {
         for (expect, value, is_accepted) in [
             ("5", "5", true),
-            ("-5.0", "-5", true),
+            ("-5", "-5.0", true),
+            ("5.0", "5", false),
             ("5.0", "5.0", true),
             ("5.0", "50", false),
             ("1.2.0", "1.2", false),

@@ -22,9 +22,6 @@ use std::collections::BTreeMap;
 
 /// Label with the upgrade's name, on all of its objects.
 pub const UPGRADE: &str = "quorate.dev/upgrade";
-/// Annotation of the traffic Service with `spec.geo`: the endpoint to use when this region is lost.
-/// It changes in the same write as the selector, so that it never names the other version.
-pub const STANDBY: &str = "quorate.dev/standby";
 /// Folders in the pod of a script.
 const SCRIPT: &str = "/script";
 const CREDENTIALS: &str = "/credentials";
@@ -131,14 +128,11 @@ fn complete(object: &mut Value, metadata: &str, field: &str, wanted: &BTreeMap<S
 pub fn traffic_service(
     desired: &DesiredUpgrade,
     name: &str,
-    endpoint: &str,
     selector: &BTreeMap<String, String>,
     ports: &[Value],
 ) -> Value {
-    let service = merged(
-        unowned(desired, "v1", "Service", name),
-        traffic_selector(desired, name, endpoint, selector),
-    );
+    let service =
+        merged(unowned(desired, "v1", "Service", name), traffic_selector(desired, name, selector));
     merged(service, json!({ "spec": { "type": "ClusterIP", "ports": ports } }))
 }
 
@@ -146,12 +140,9 @@ pub fn traffic_service(
 pub fn traffic_selector(
     desired: &DesiredUpgrade,
     name: &str,
-    endpoint: &str,
     selector: &BTreeMap<String, String>,
 ) -> Value {
-    let annotations = desired.standby(endpoint).map(|standby| json!({ STANDBY: standby }));
-    let service =
-        manifest("v1", "Service", &desired.namespace, name, json!({ "annotations": annotations }));
+    let service = manifest("v1", "Service", &desired.namespace, name, json!({}));
     with(service, "spec", json!({ "selector": selector }))
 }
 

@@ -1,8 +1,7 @@
 //! What each format adds to an instance (docs/design/formats.md). A new instance gets the same
 //! statements as an old one.
 //!
-//! Every statement may run again, and none takes away what an older program needs. The format is
-//! stored last.
+//! Every statement may run again. The format is stored last.
 
 use super::{
     Batch, Context, RunAs, Unbuildable,
@@ -22,7 +21,7 @@ use crate::{
 type Migration = fn(&Context<'_>) -> Result<Vec<String>, Unbuildable>;
 
 /// The statements that lead to each format from the one before it.
-const MIGRATIONS: [(i32, Migration); 3] = [(2, to_format_2), (3, to_format_3), (5, to_format_5)];
+const MIGRATIONS: [(i32, Migration); 3] = [(2, to_format_2), (3, to_format_3), (6, to_format_6)];
 
 /// Brings an instance from a format to the current one.
 pub(super) fn migrate(from: i32, context: &Context<'_>) -> Result<Batch, Unbuildable> {
@@ -134,8 +133,8 @@ fn to_format_3(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
 }
 
 /// Makes a fence refuse clients on a secondary that has lost its primary. A stage's trigger asks
-/// for no role, and stays as it is.
-fn to_format_5(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
+/// for no role, and stays as it is. Format 5 has this, too, unless an older operator wrote the trigger.
+fn to_format_6(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
     let lacks_the_case = format!(
         "CHARINDEX({}, m.definition) > 0 AND CHARINDEX({}, m.definition) = 0",
         literal(PRIMARY_FUNCTION),
@@ -143,14 +142,5 @@ fn to_format_5(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
     );
     let old = "N'ROLLBACK;' + NCHAR(10) + N'END;'";
     let new = format!("{} + {old}", literal(&format!("OR {MAY_BE_PROMOTED} ")));
-    Ok(vec![edit_fence(5, &lacks_the_case, old, &new)])
-}
-
-/// The format of an instance that has stored `stored`, and has a fence with this text. An older
-/// program leaves the number alone, but writes its own trigger, so that is migrated again.
-pub(in crate::sql) fn format_with_fence(stored: Format, text: &str) -> Format {
-    let lacks_the_case = text.contains(PRIMARY_FUNCTION)
-        && !text.contains(MAY_BE_PROMOTED)
-        && text.contains("ROLLBACK;\nEND;");
-    if lacks_the_case { Format { number: stored.number.min(4), ..stored } } else { stored }
+    Ok(vec![edit_fence(6, &lacks_the_case, old, &new)])
 }

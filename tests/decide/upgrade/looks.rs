@@ -40,7 +40,6 @@ impl World {
             endpoint: Some(endpoint),
         };
         let traffic = self.traffic.as_ref().map(|endpoint| TrafficFacts {
-            standby: None,
             numbered_ports: Default::default(),
             selector: selector(if endpoint == "shop-v1" { "v1" } else { "v2" }),
             ours: true,
@@ -51,7 +50,6 @@ impl World {
             transfer: None,
             dry_run: None,
             successor: None,
-            geo: None,
             at: self.at,
             desired: self.desired.clone(),
             approver: (!self.desired.approved.is_empty()).then(|| "kubectl-patch".into()),

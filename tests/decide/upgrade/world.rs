@@ -118,7 +118,7 @@ impl World {
             extra_selector: Default::default(),
             allowed_differences: Default::default(),
             retry: None,
-            geo: None,
+            geo: false,
             name: "shop-v2".into(),
             namespace: "shop".into(),
             uid: "u".into(),

@@ -140,6 +140,7 @@ impl World {
             },
             commit_pending: copy.accepted.is_some(),
             copied_from: None,
+            geo_link: None,
             commit_pending_for: copy
                 .accepted
                 .as_ref()

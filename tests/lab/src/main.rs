@@ -62,7 +62,6 @@ mod drivers;
 mod error;
 mod faults;
 mod go;
-mod history;
 mod images;
 mod install;
 mod ip_family;

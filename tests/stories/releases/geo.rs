@@ -1,86 +1,134 @@
-//! Upgrades with `spec.geo` that the release of format 1 has begun.
+//! Upgrades with the removed `spec.geo`, as the release of format 1 has left them.
 
-use super::Release;
-use super::{recorded::started, recording::Recording};
+use super::{Release, recorded::started};
 use crate::{
-    stage::{Setup, Stage, budget, clients::Writer, in_a_world_of_its_own, plays, seconds},
-    upgrades::geo::{self, NEW_COPY, OLD_COPY},
+    size::{GIB, back_up_log, write_log},
+    stage::{Setup, Stage, budget, clients::direct, condition_of, in_a_world_of_its_own, seconds},
+    upgrades::{correct, told},
 };
 use serde_json::{Value, json};
+use std::sync::Arc;
 
-/// The recording is the example of that release, which waits for the approval `Switch`.
-#[tokio::test(start_paused = true)]
-async fn a_recorded_upgrade_goes_on_with_its_copies() {
-    budget(90_000);
-    let mut recording = Recording::read(Release::Format1, "geo");
-    // As if the CRD of format 2 had been installed in between.
-    let upgrade = recording
-        .kubernetes
-        .objects
-        .iter_mut()
-        .find(|(key, ..)| key.resource.starts_with("rollingupgrades"));
-    upgrade.unwrap().1["spec"].as_object_mut().unwrap().remove("geo").unwrap();
-    let stage = recording.restore(Setup::new(2_061), seconds(1)).await;
-    let slots = |stage: &Stage| -> [Value; 2] {
-        [OLD_COPY, NEW_COPY].map(|name| geo::copy(stage, name)["status"]["upgrade"]["slot"].clone())
-    };
-    assert_eq!(slots(&stage), ["ProductionDr", "StageDr"]);
-    stage.start("operator");
-    let asks = |stage: &Stage| {
-        stage.rolling_upgrade()["status"].to_string().contains("spec.geo was removed")
-    };
-    stage.until("it asks for the manifest", seconds(60), asks).await;
-    geo::apply(&stage, "shop-v2", |_| {});
-    stage
-        .until("every release can read the claims", seconds(60), |stage| {
-            slots(stage) == ["Production", "Stage"]
-        })
-        .await;
-    let user = stage.user(2, seconds(1));
-    geo::apply(&stage, "shop-v2", geo::approve);
-    geo::succeeds(&stage, user).await;
-}
+const WEST: &str = "shop-west";
+/// The copies of production and of the stage.
+const COPIES: [&str; 2] = ["orders-dr", "orders-v2-dr"];
 
-/// The steps in which the example of that release was recorded, with all approvals.
-const STEPS: [&str; 4] = ["Seeding", "Terminating", "Soaking", "Succeeded"];
-
-/// Today's operator on a recording, and a user who writes.
-async fn taken_over(scene: &str) -> (Stage, Writer) {
+async fn taken_over(scene: &str) -> Stage {
     let stage = started(Release::Format1, scene, Setup::new(2_062)).await;
     // A recording has only what is inside namespaces.
-    let west =
-        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": geo::WEST } });
+    let west = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": WEST } });
     stage.plane.api.make("person", west);
     stage.start("operator");
-    let user = stage.user(3, seconds(1));
-    (stage, user)
+    stage
+}
+
+fn copy(stage: &Stage, name: &str) -> Arc<Value> {
+    stage.plane.api.find("availabilitygroups", WEST, name).unwrap()
+}
+
+fn pods(copy: &str) -> [String; 2] {
+    [0, 1].map(|ordinal| format!("{copy}-{ordinal}"))
+}
+
+fn change(stage: &Stage, change: impl Fn(&mut Value)) {
+    let edit = |upgrade: &mut Value| change(&mut upgrade["spec"]);
+    stage.plane.api.change("user", "rollingupgrades", "shop", "shop-v2", edit);
+}
+
+fn remove_geo(spec: &mut Value) {
+    spec.as_object_mut().unwrap().remove("geo");
+}
+
+async fn says(stage: &Stage, words: &str) {
+    stage.until(words, seconds(90), |stage| told(stage).contains(words)).await;
+}
+
+/// The statement that the warning of a group gives for its link.
+async fn statement_of(stage: &Stage, group: &str) -> String {
+    let find = |stage: &Stage| {
+        let warnings = stage.object_of(group)["status"]["warnings"].to_string();
+        let (_, rest) = warnings.split_once("run DROP")?;
+        Some(format!("DROP{}", rest.split_once(" on every")?.0))
+    };
+    stage.until("a warning about the link", seconds(60), |stage| find(stage).is_some()).await;
+    find(stage).unwrap()
 }
 
 #[test]
-fn a_recorded_upgrade_goes_on_from_any_step() {
-    budget(110_000);
-    for (_, step) in STEPS.into_iter().enumerate().filter(|(case, _)| plays(*case, 0)) {
+fn an_upgrade_goes_back_before_its_switch_and_ends_after_it_and_the_copy_goes_on_following() {
+    budget(400_000);
+    for (scene, end) in [
+        ("geo-Seeding", "RolledBack"),
+        ("geo-Terminating", "RolledBack"),
+        ("geo", "RolledBack"),
+        ("geo-Soaking", "Succeeded"),
+        ("geo-Succeeded", "Succeeded"),
+    ] {
         in_a_world_of_its_own(async {
-            println!("recorded in {step}");
-            let (stage, user) = taken_over(&format!("geo-{step}")).await;
-            geo::succeeds(&stage, user).await;
-            if step == "Succeeded" {
-                geo::follows_without_upgrade(&stage, "orders-v2", NEW_COPY).await;
+            println!("recorded as {scene}");
+            let stage = taken_over(scene).await;
+            stage.ends_on_one_side(stage.user(3, seconds(1))).await;
+            stage.check(stage.step() == end, &told(&stage));
+            let is_released = |name: &&str| copy(&stage, name)["status"]["upgrade"].is_null();
+            stage.check(COPIES.iter().all(is_released), "a copy is still claimed");
+            if scene == "geo-Seeding" {
+                return;
             }
+            let (online, its_copy) =
+                if end == "Succeeded" { ("orders-v2", COPIES[1]) } else { ("orders", COPIES[0]) };
+            stage.accounts_of(&pods(its_copy)).await;
+            let follower = copy(&stage, its_copy);
+            stage.check(follower["status"]["role"] != "Retired", &follower["status"].to_string());
+            statement_of(&stage, online).await;
         });
     }
 }
 
-/// Its script has failed, and a DBA had made a link of their own before.
+/// Its script had failed.
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_that_went_back_begins_again_and_keeps_the_link_of_a_dba() {
-    budget(70_000);
-    let (stage, user) = taken_over("geo-RolledBack").await;
+async fn another_attempt_waits_until_the_field_and_the_link_of_the_stage_are_gone() {
+    budget(110_000);
+    let stage = taken_over("geo-RolledBack").await;
+    let user = stage.user(3, seconds(1));
     stage.becomes_ready().await;
     // The release has left the stage open, so clients may have written there.
-    stage.plane.api.change("user", "rollingupgrades", "shop", "shop-v2", |it| {
-        it["spec"]["discardStageWrites"] = true.into()
-    });
-    geo::succeeds_when_corrected(&stage, user).await;
-    geo::has_only_the_link_by_hand(&stage).await;
+    change(&stage, |spec| spec["discardStageWrites"] = true.into());
+    correct(&stage);
+    says(&stage, "[GeoRemoved]").await;
+    change(&stage, remove_geo);
+    says(&stage, "before another attempt, run DROP AVAILABILITY GROUP").await;
+    stage.check(!stage.rows_of("orders-v2-1").await.is_empty(), "the stage was emptied");
+    let statement = statement_of(&stage, "orders-v2").await;
+    let mut replicas = ["orders-v2-0", "orders-v2-1", "orders-v2-2"];
+    replicas.sort_by_key(|pod| **pod != stage.primary_of("orders-v2"));
+    for pod in replicas {
+        // A replica that has lost the definition with its primary refuses the statement.
+        let _ = stage.connection("dba", &direct(pod)).in_master().run(&statement).await;
+    }
+    assert!(stage.comes_to_again("Switching").await);
+    change(&stage, |spec| spec["approved"] = json!(["Switch", "Retire"]));
+    stage.ends_on_one_side(user).await;
+    stage.check(stage.step() == "Succeeded", &told(&stage));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_whose_copy_is_away_is_dropped_before_production_stops() {
+    budget(250_000);
+    let stage = taken_over("geo").await;
+    assert_eq!(stage.is_over_within(seconds(200)).await, "RolledBack");
+    stage.becomes_ready().await;
+    // Without another order, the upgrade does not go on in one region.
+    change(&stage, remove_geo);
+    for pod in stage.replicas() {
+        pods(COPIES[0]).iter().for_each(|other| stage.cut(&pod, other));
+    }
+    for round in 1..=20 {
+        write_log(&stage, GIB).await;
+        back_up_log(&stage).await;
+        stage.pass(seconds(8)).await;
+        stage.check(round > 12 || stage.events("LogHeldBack").is_empty(), "it is dropped early");
+    }
+    assert!(stage.events("LogHeldBack")[0].contains("-dr was dropped"));
+    assert_eq!(stage.step(), "RolledBack");
+    assert_eq!(condition_of(&stage.group(), "Available").unwrap().0, "True");
 }

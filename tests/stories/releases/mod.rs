@@ -5,7 +5,7 @@
 //! | [`recorded`] | what a release has stored, from `recordings/` |
 //! | [`newer`] | what a later version may store |
 //! | [`version`] | what this tree stores, as an [`inventory`] |
-//! | [`geo`] | a recording of an upgrade with `spec.geo` |
+//! | [`geo`] | a recording of an upgrade with the removed `spec.geo` |
 //! | [`scenes`], [`observations`] | this tree when it is released, to write a [`recording`] |
 
 mod geo;

@@ -196,3 +196,23 @@ async fn a_twin_that_is_too_new_is_named() {
         .until("it names the version", 120, || east.message("TwinFollows").contains(REMEDY))
         .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_twin_of_the_last_or_the_next_release_is_followed() {
+    let regions = Regions::linked(Setup::new(2_057), "Asynchronous").await;
+    let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
+    let mut told = Format::CURRENT;
+    west.stop(&operator(west)).await;
+    for format in [Format { number: LAST as i32, needs: 2 }, Format { number: OWN + 1, needs: OWN }]
+    {
+        let (old, new) = (json!(told), json!(format));
+        let tell = format!("UPDATE dbo.quorate_twin SET told = REPLACE(told, N'{old}', N'{new}');");
+        run_on(west, &west.primary(), &tell).await;
+        told = format;
+        east.pass(seconds(10)).await;
+        let follows = east.condition("TwinFollows").is_some_and(|(status, _)| status == "True");
+        regions.check(follows, &east.message("TwinFollows"));
+    }
+    west.start(&operator(west));
+    regions.nothing_is_lost(writers).await;
+}

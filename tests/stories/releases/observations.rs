@@ -1,5 +1,5 @@
 //! Everything that a release saves during failovers and upgrades is explained with the reason that
-//! it gave. Some of it is written to `crds/released/`, where later versions read it.
+//! it gave. Some of it is written to `tests/generated/observations/`, where later versions read it.
 
 use super::LAST;
 use crate::stage::{Setup, Stage, condition_of, in_a_world_of_its_own, seconds};
@@ -119,7 +119,7 @@ fn what_a_release_saves_is_explained() {
 
 fn record(saved: &[Saved]) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join(format!("crds/released/{}/observations", LAST.commit()));
+        .join(format!("tests/generated/observations/{}", LAST.commit()));
     fs::create_dir_all(&folder).unwrap();
     for Saved { reason, json } in
         saved.iter().filter(|saved| RECORDED.contains(&saved.reason.as_str()))

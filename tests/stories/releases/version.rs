@@ -111,12 +111,28 @@ fn formats_only_grow_and_each_is_documented() {
         current.contains(&line)
             || start.is_some_and(|start| current.iter().any(|now| now.starts_with(&start)))
     };
+    // `geo.rs` shows how a record with `spec.geo` is read. No release has stored that reason.
+    let is_migrated = |line: &str| line.contains(".geo") || line.ends_with("\"Deprecated\"");
     for format in 3..=number {
         let mut gone = &written(format) - &current;
-        gone.retain(|line| !has_grown(line));
+        gone.retain(|line| !has_grown(line) && !is_migrated(line));
         assert!(
             gone.is_empty(),
             "format {number} lacks what format {format} has; {RECIPE}\n{gone:#?}"
         );
     }
+}
+
+/// People update the clusters of twins one after the other.
+#[test]
+fn the_last_release_can_read_what_its_twin_tells_it() {
+    let of_twins = |format| written(format).into_iter().filter(|line| line.starts_with("twin "));
+    let known = BTreeSet::from_iter(of_twins(super::LAST as i32));
+    // It skips a new field, but fails at a new value.
+    let values = of_twins(Format::CURRENT.number).filter(|line| line.contains(" may be "));
+    assert_eq!(Vec::from_iter(values.filter(|line| !known.contains(line))), [""; 0]);
+    assert!(
+        known.iter().any(|line| line.contains(" may be ")),
+        "the inventory has changed its form"
+    );
 }

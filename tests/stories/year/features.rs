@@ -38,7 +38,6 @@ const FEATURES: &[Feature] = &[
     |spec| spec["edition"] = "Enterprise".into(),
     |spec| spec["pod"] = json!({ "tolerations": [{ "key": "database", "operator": "Exists" }] }),
     |spec| spec["requiredSynchronizedSecondariesToCommit"] = 1.into(),
-    |spec| spec["upgradesFrom"] = json!(["other"]),
     |spec| spec["encryption"] = json!({ "certificates": [{ "secretName": CERTIFICATE }] }),
     |spec| {
         let secret = json!({ "name": "report", "key": "password" });

@@ -25,10 +25,9 @@ impl Election {
         (self.epoch, self.serial)
     }
 
-    /// Whether this record was written after the other one. An earlier format drops the serial when
-    /// it writes a record, so a missing one says nothing.
+    /// Whether this record was written after the other one.
     pub fn is_newer_than(&self, other: &Self) -> bool {
-        let serial = if other.serial == 0 { 0 } else { self.serial };
-        (self.epoch, self.is_settled(), serial) > (other.epoch, other.is_settled(), other.serial)
+        (self.epoch, self.is_settled(), self.serial)
+            > (other.epoch, other.is_settled(), other.serial)
     }
 }

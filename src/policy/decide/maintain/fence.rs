@@ -17,8 +17,8 @@ use crate::{
         role, twin, versions,
     },
     model::{
-        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupRole, ReplicaName, Slot, Writers,
-        backup,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, GroupRole, ReplicaName, Slot,
+        Writers, backup,
         format::Format,
         hibernation::HibernationPhase,
         name::bracket,
@@ -67,7 +67,7 @@ pub fn is_closed(observation: &Observation) -> bool {
 fn outlived(observation: &Observation) -> bool {
     let decides = |upgrade: &ActiveUpgrade| match &upgrade.fence {
         Some(fence) => fence.state == FenceState::Lifted || fence.opens() == PERMANENT_FENCE_END,
-        None => matches!(upgrade.slot, Slot::Stage | Slot::StageDr) && !upgrade.switched,
+        None => upgrade.slot == Slot::Stage && !upgrade.switched,
     };
     observation.has_lasting_fence()
         && !observation.upgrade.as_ref().is_some_and(decides)
@@ -360,10 +360,8 @@ fn release(view: &View<'_>, upgrade: &ActiveUpgrade, mut plan: PartPlan) -> Part
     let observation = view.observation;
     let primary = view.record.primary();
     let is_open = wanted(observation).is_none();
-    let is_production =
-        upgrade.slot == Slot::Production && upgrade.namespace == observation.group.namespace;
-    if observation.upgrade_gone && is_production && is_open {
-        plan = plan.wave(Wave::EndSessions, links(view, &upgrade.uid));
+    if observation.upgrade_gone && upgrade.slot == Slot::Production && is_open {
+        plan = plan.wave(Wave::EndSessions, drop_link(view, &link_name(&upgrade.uid)));
     }
     let is_clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
     if is_open
@@ -404,11 +402,10 @@ fn has_clients_left_behind(observation: &Observation, upgrade: &ActiveUpgrade) -
         && observation.other_versions.iter().any(|it| it.has_name.is_some())
 }
 
-/// Drops the link of an upgrade that does not exist any more, on every replica.
-fn links(view: &View<'_>, uid: &str) -> Vec<Step> {
-    let link = link_name(uid);
+/// Drops a link that the group leads, on every replica.
+pub fn drop_link(view: &View<'_>, link: &GroupName) -> Vec<Step> {
     let step =
-        |(name, _): (&ReplicaName, _)| Step::drop_link(name, &link, name == view.record.primary());
+        |(name, _): (&ReplicaName, _)| Step::drop_link(name, link, name == view.record.primary());
     replicas(view).into_iter().map(step).collect()
 }
 

@@ -6,6 +6,7 @@ pub mod databases;
 pub(super) mod fence;
 pub(super) mod housekeeping;
 
+pub(super) mod geo_link;
 pub(super) mod held_log;
 pub(super) mod membership;
 pub(super) mod migration;

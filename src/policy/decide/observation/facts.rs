@@ -162,6 +162,9 @@ pub struct GroupFacts {
     pub commit_pending_for: Duration,
     /// The namespace in the replica's `ENDPOINT_URL`, if it is not that of the group.
     pub copied_from: Option<String>,
+    /// A distributed AG that `spec.geo` of an earlier release has made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub geo_link: Option<crate::model::GroupName>,
     /// The members of the group, with what this instance knows about each.
     pub members: BTreeMap<ReplicaName, Member>,
     /// The values are boxed to save memory: a `BTreeMap` reserves room for eleven of them, even if

@@ -72,6 +72,9 @@ pub struct Pod {
     /// Whether its init container has another image of Quorate than a new pod would get.
     #[serde(default)]
     pub has_other_init_image: bool,
+    /// Whether an init container has ended with an error, and has not succeeded since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub init_fails: bool,
     /// How often SQL Server's container was started again in this pod.
     #[serde(default)]
     pub restarts: u32,

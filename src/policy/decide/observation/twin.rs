@@ -124,7 +124,7 @@ pub struct Learned {
 pub struct Heartbeat {
     /// The last commit of each database of the group.
     pub commits: Commits,
-    /// Where they stand. Format 2 tells neither this nor the next.
+    /// The log position of each database.
     pub positions: Vec<Position>,
     /// Since when the group cannot have lost a commit, in milliseconds since 1970.
     pub unbroken_since: Option<i64>,

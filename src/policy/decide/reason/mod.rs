@@ -525,10 +525,10 @@ reasons! {
         "Two synchronous replicas without a configuration-only one.",
         "Fails over automatically only with commit quorum 1.",
         "Add `configurationOnly: {replicas: 1}` or a third replica.";
-    Deprecated: Warning [],
-        "The spec has a deprecated field.",
-        "Still applies the field.",
-        "Use the named replacement.";
+    GeoRemoved: Warning [],
+        "The group has `spec.upgradesFrom`, or a distributed AG that `spec.geo` made.",
+        "Keeps the distributed AG and its access, and drops it only before it fills the log.",
+        "Move to a twin, drop the distributed AG on every replica, and then remove the field.";
     MovingTag: Warning [],
         "The image uses a floating tag.",
         "Nothing.",

@@ -190,13 +190,9 @@ super::reasons! {
         "If that region is lost, force a failover to the named group. See \
          `docs/guides/upgrades-two-regions.md`, \"A region is lost\".";
     RegionLost: Warning [],
-        "An administrator promoted a twin or a `spec.geo` copy during the upgrade.",
+        "An administrator promoted a twin during the upgrade.",
         "Ends the upgrade in both clusters, with users on the promoted version.",
         "See `docs/guides/upgrades-two-regions.md`, \"A region is lost\".";
-    Deprecated: Warning [],
-        "`spec.geo` is deprecated (event only).",
-        "Still honors the field.",
-        "Use twins for the next upgrade: see `docs/guides/upgrades-two-regions.md`.";
     RollingBack: Note [],
         "Production becomes writable again.",
         "Closes the stage, then lifts production's fence.";

@@ -8,7 +8,7 @@ use crate::{
         diagnose::{View, list, utc},
         distributed::RUNNER,
         growth,
-        maintain::{held_log, migration, removed, routing},
+        maintain::{geo_link, held_log, migration, removed, routing},
         managed::{self, spec_login},
         observation::Failing,
         progress,
@@ -45,11 +45,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
                        automatically";
         warn(Reason::TwoSynchronousReplicas, Some(format!("{message} {exception}")));
     }
-    if !group.pods.upgrades_from.is_empty() {
-        let message = "spec.upgradesFrom is deprecated but still works; for a copy in another \
-                       region use spec.twin";
-        warn(Reason::Deprecated, Some(message.into()));
-    }
+    warn(Reason::GeoRemoved, geo_link::warning(view));
     warn(Reason::TwinIgnored, crate::decide::clone::ignored_twin(view));
     warn(Reason::ImportFinished, import::left_in_spec(view.observation));
     let image = &group.pods.image;

@@ -96,11 +96,12 @@ fn never_came_up(replica: &Replica) -> bool {
         && (does_not_start(replica) || hangs)
 }
 
-/// Quorate's own image makes no pod outdated, but may be why one has never started.
+/// Quorate's own image makes no pod outdated, but may be why one does not start. Under a moving
+/// tag, a pod of format 1 may get a program that does not know its arguments.
 fn awaits_old_init_image(replica: &Replica) -> bool {
     let pod = &replica.pod;
     pod.has_other_init_image
-        && pod.unstarted
+        && (pod.unstarted || pod.init_fails)
         && pod.node_silent_since.is_none()
         && does_not_start(replica)
 }

@@ -9,7 +9,7 @@ use crate::{
         diagnose::View,
         failover::unhealthy,
         maintain::{
-            commit_quorum, databases, fence, held_log,
+            commit_quorum, databases, fence, geo_link, held_log,
             housekeeping::{self, is_stored, store_settled},
             membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
         },
@@ -53,6 +53,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, existing_databases),
     (Runs::Always, services),
     (Runs::Always, twin_link),
+    (Runs::Always, |view, _| PartPlan::work(geo_link::give_up(view).unwrap_or_default())),
     (Runs::Always, |view, _| fence::plan(view)),
 ];
 

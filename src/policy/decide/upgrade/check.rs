@@ -1,7 +1,6 @@
 //! The checks of Preflight. Each has a permanent code, which users and tools can rely on.
 //! `docs/reference/reasons.md` lists them.
 
-use crate::decide::deprecated;
 use std::fmt;
 
 /// Defines each check with its code and a sentence that says what an upgrade needs.
@@ -44,12 +43,12 @@ checks! {
         feature. With `LogBackups`, the stage has no lower edition than production.";
     VersionDiffers: "The stage runs production's major version of SQL Server, or with `LogBackups` \
         a newer one.";
-    SecondariesUnreadable: "For a distributed availability group, production's secondaries and the \
-        `spec.geo` copies are readable (`secondaryConnections: All`).";
+    SecondariesUnreadable: "For a distributed availability group, production's secondaries are \
+        readable (`secondaryConnections: All`).";
     NoSecondary: "For a distributed availability group, production has a secondary to read from.";
     NothingToLend: "For a rehearsal over a distributed availability group, the stage has a \
         secondary with data.";
-    SeveralRegions: "With `LogBackups`, neither group has a twin, and there is no `spec.geo`.";
+    SeveralRegions: "With `LogBackups`, neither group has a twin.";
     OptionLostByRestore: "With `LogBackups`, no database has TRUSTWORTHY, DB_CHAINING or \
         HONOR_BROKER_PRIORITY, which a restore turns off.";
     ReadOnlyForGood: "Production is not left read-only by an earlier upgrade.";
@@ -74,32 +73,12 @@ checks! {
     TwinMissing: "Production and stage both have a twin, or neither has.";
     TwinNotReady: "Both twins follow, and their cluster has a healthy `RollingUpgrade` with the \
                    same name and script.";
-    NotAdmitted: "With `spec.geo`, a group in another namespace lists this namespace in \
-                  `spec.upgradesFrom`.";
-    CopyLeads: "With `spec.geo`, no copy was promoted.";
-    GeoWithTwin: "With `spec.geo`, none of the four groups has a twin.";
+    GeoRemoved: "The upgrade has no `spec.geo`, which only an earlier release could store.";
 }
 
 impl Check {
     /// Puts the code before a sentence that names the problem and its remedy.
     pub fn says(self, sentence: impl fmt::Display) -> String {
-        match deprecated::CHECKS.of(&self.to_string()) {
-            Some(deprecated) => format!("[{self}] {sentence} (deprecated code: [{deprecated}])"),
-            None => format!("[{self}] {sentence}"),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_check_with_a_deprecated_code_shows_both() {
-        assert_eq!(
-            Check::TrafficServiceTaken.says("a"),
-            "[TrafficServiceTaken] a (deprecated code: [FrontTaken])"
-        );
-        assert_eq!(Check::Edition.says("a"), "[Edition] a");
+        format!("[{self}] {sentence}")
     }
 }

@@ -222,10 +222,8 @@ fn claims(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
         // A group that takes part in an upgrade would not meet its twin.
         let has_met = group.twin.as_ref().is_some_and(|twin| !twin.leads && !twin.name.is_empty());
         let is_wanted = match slot {
-            Slot::Production | Slot::ProductionDr => switched,
-            Slot::Stage | Slot::StageDr => {
-                ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step)
-            }
+            Slot::Production => switched,
+            Slot::Stage => ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step),
         };
         // The stage keeps the claim until it has recorded the switch.
         let is_new = observation.record.as_ref().is_none_or(|it| it.step != UpgradeStep::Succeeded);

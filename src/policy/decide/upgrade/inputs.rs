@@ -26,6 +26,9 @@ pub struct Inputs {
     /// Whether the stage has a newer major version, and converts the databases.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub converts: bool,
+    /// False in an attempt from before format 6, where `expect: "5.0"` also takes the answer 5.
+    #[serde(default)]
+    pub is_exact: bool,
     /// The spec when the attempt began. Later changes count as [`DesiredUpgrade::amended`] says.
     #[serde(alias = "wish")]
     pub desired: DesiredUpgrade,

@@ -1,10 +1,7 @@
 //! What is left of links, and of their promotion, on the replicas of a group.
 
 use super::{Action, DropAs, LinkProbe, LinkStep, observation::Participant, view::sql};
-use crate::{
-    decide::distributed::link_name,
-    model::{DatabaseName, GroupName, ReplicaName, twin::link_number},
-};
+use crate::model::{DatabaseName, GroupName, ReplicaName, twin::link_number};
 
 /// Drops a link on the replicas of the side that leads, where its definition still exists. The
 /// primary comes first.
@@ -53,12 +50,8 @@ pub fn to_twin(facts: &LinkProbe) -> impl Iterator<Item = GroupName> {
     facts.links.keys().filter(|link| link_number(link).is_some()).cloned()
 }
 
-/// The name of the link from the stage to the copy that `spec.geo` names.
-pub fn chain_name(uid: &str) -> GroupName {
-    link_name(&format!("{uid}-chain"))
-}
-
-/// The links over which an instance of the stage sends its databases to another region.
-pub fn to_other_region(facts: &LinkProbe, uid: &str) -> impl Iterator<Item = GroupName> {
-    to_twin(facts).chain(Some(chain_name(uid)).filter(|chain| facts.links.contains_key(chain)))
+/// A link of a group that is neither the upgrade's own nor one to a twin.
+pub fn foreign<'a>(group: &'a Participant, own: &GroupName) -> Option<&'a GroupName> {
+    let mut links = group.facts.values().flat_map(|facts| facts.links.keys());
+    links.find(|link| *link != own && link_number(link).is_none())
 }

@@ -3,7 +3,6 @@
 
 use super::{
     Action, Instance, LinkProbe, LinkStep, Record, UpgradeStep,
-    observation::Participant,
     view::{UpgradeView, at},
 };
 use crate::{
@@ -36,10 +35,9 @@ struct Comparison<'a> {
     jobs: Vec<ObjectChange>,
 }
 
-/// A copy of `spec.geo` gets no rights on the server and no jobs.
-fn comparisons<'a>(view: &UpgradeView<'a>, group: &'a Participant) -> Vec<Comparison<'a>> {
+fn comparisons<'a>(view: &UpgradeView<'a>) -> Vec<Comparison<'a>> {
     let read = |facts: &'a LinkProbe| facts.objects.as_ref()?.as_ref().ok();
-    let is_stage = group.uid == view.stage.uid;
+    let group = view.stage;
     let compare = |(name, facts)| {
         group.claim(&view.observation.desired.uid).filter(|_| are_logins_followed(view.record))?;
         let production = read(view.production.primary_facts()?)?;
@@ -48,22 +46,22 @@ fn comparisons<'a>(view: &UpgradeView<'a>, group: &'a Participant) -> Vec<Compar
             source: production.logins.as_ref()?,
             here: here.logins.as_ref()?,
             databases: facts.databases.keys().collect(),
-            with_rights: is_stage,
+            with_rights: true,
         };
         let has_databases =
             view.record.inputs.databases.iter().all(|it| facts.databases.contains_key(it));
         let specs = [&view.production.objects.spec, &group.objects.spec];
         let jobs =
             job::for_stage(specs, production, here, view.record.step == UpgradeStep::Switching)
-                .filter(|_| is_stage && has_databases);
+                .filter(|_| has_databases);
         Some(Comparison { at: at(group, name), logins, jobs: jobs.unwrap_or_default() })
     };
     group.answering().filter_map(compare).collect()
 }
 
-/// The next statements for the stage, or for a copy of `spec.geo`.
-pub fn steps(view: &UpgradeView<'_>, group: &Participant) -> Vec<Action> {
-    comparisons(view, group)
+/// The next statements for the stage.
+pub fn steps(view: &UpgradeView<'_>) -> Vec<Action> {
+    comparisons(view)
         .iter()
         .flat_map(|it| {
             it.steps()
@@ -86,24 +84,21 @@ pub fn differ(view: &UpgradeView<'_>) -> Option<String> {
             return Some(format!("cannot read the logins of {name}: {why}"));
         }
     }
-    comparisons(view, view.stage)
-        .iter()
-        .find_map(Comparison::needs_a_person)
-        .or_else(|| pending(view, view.stage))
+    comparisons(view).iter().find_map(Comparison::needs_a_person).or_else(|| pending(view))
 }
 
-/// Names a statement that a group still needs.
-pub fn pending(view: &UpgradeView<'_>, group: &Participant) -> Option<String> {
+/// Names a statement that the stage still needs.
+fn pending(view: &UpgradeView<'_>) -> Option<String> {
     Some(format!(
         "the logins or jobs of {} do not match production yet: {}",
-        group.name,
-        steps(view, group).first()?.title()
+        view.stage.name,
+        steps(view).first()?.title()
     ))
 }
 
 /// The end of a message that says in what the stage's logins stay different. It may be empty.
 pub fn remarks(view: &UpgradeView<'_>) -> String {
-    let all = comparisons(view, view.stage);
+    let all = comparisons(view);
     let Some(Comparison { logins, .. }) = all.first() else { return String::new() };
     let stage = &view.stage.name;
     let passwords = list(&logins.here.in_spec)

@@ -19,7 +19,6 @@
 //! | `restored.rs` | the record is older than the switch |
 //! | `discard.rs` | the way back to production after the switch |
 //! | `twins.rs`, `follower.rs` | with twins: what they add to each step; the object in the other cluster |
-//! | `geo.rs` | the deprecated `spec.geo`, translated into that |
 //! | `view.rs`, `give_up.rs`, `links.rs`, `sessions.rs` | what several steps need |
 //! | `retry.rs`, `superseded.rs` | RolledBack, and the spec or script was corrected: the stage is emptied for another attempt |
 
@@ -29,7 +28,6 @@ mod discard;
 pub mod dry_run;
 mod follower;
 mod freeze;
-mod geo;
 mod give_up;
 mod inputs;
 pub mod left_behind;
@@ -60,7 +58,6 @@ mod view;
 pub use super::reason::upgrade::Reason;
 pub use check::Check;
 pub use freeze::{is_in_sync, is_quiesced};
-pub use geo::protected;
 pub use inputs::Inputs;
 pub use logins::{are_logins_decisive, are_logins_followed};
 pub use observation::UpgradeObservation;
@@ -85,9 +82,7 @@ const RETRY_ADVICE: &str = "to retry on a fresh copy, correct the script or chan
 
 /// Decides what one pass does about what it observed.
 pub fn decide(observation: &UpgradeObservation) -> Plan {
-    let translated = geo::translated(observation);
-    let observation = translated.as_ref().unwrap_or(observation);
-    let mut plan = plan(observation).in_lanes(geo::upkeep(observation));
+    let mut plan = plan(observation);
     if !plan.steps().any(|step| matches!(step, Action::Lead { .. })) {
         plan = plan.in_lanes(traffic::fill_selector(observation));
     }
@@ -169,21 +164,15 @@ fn plan(observation: &UpgradeObservation) -> Plan {
         return groups_missing(observation);
     };
     let view = UpgradeView { observation, record, production, stage };
-    let lost = || twins::lost(&view).or_else(|| geo::lost(&view));
-    if let Some(plan) =
-        record_approvals(&view).or_else(lost).or_else(|| rollback::if_required(&view))
+    if let Some(plan) = record_approvals(&view)
+        .or_else(|| twins::lost(&view))
+        .or_else(|| rollback::if_required(&view))
     {
         return plan;
     }
-    let logins = [stage]
-        .into_iter()
-        .chain(geo::linked_copies(observation))
-        .flat_map(|it| logins::steps(&view, it));
-    let usual = step(&view);
-    let next = usual.upgrade_step(Some(record));
-    let plan = geo::wait_for_copies(&view, next).unwrap_or(usual);
+    let plan = step(&view);
     let upkeep = upkeep(&view, &plan);
-    plan.in_lanes(geo::links(&view, next)).in_lanes(logins).in_lanes(upkeep)
+    plan.in_lanes(logins::steps(&view)).in_lanes(upkeep)
 }
 
 /// What the stage needs beside the plan of every step, also after a rollback: its fence, the copies
@@ -212,7 +201,7 @@ fn step(view: &UpgradeView<'_>) -> Plan {
         (RunningScript, Cutover::Terminated(..)) => script::run(view),
         (Verifying, Cutover::Terminated(..)) => release::verify(view),
         (Switching, Cutover::Terminated(window, barrier)) => {
-            release::switch(view, *window, barrier, geo::lacks_logins(view))
+            release::switch(view, *window, barrier)
         }
         (Switching, Cutover::Switched(..)) => release::lead(view),
         (Soaking, Cutover::Switched(..)) => release::soak(view),
@@ -275,16 +264,14 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
     let groups = observation.production.found.iter().chain(stage);
     let link = observation.link();
     let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
-    if let Some(plan) =
-        geo::empty(observation, record).or_else(|| retry::if_corrected(observation, record))
-    {
+    if let Some(plan) = retry::if_corrected(observation, record) {
         // Another attempt may wait for a person. Production must not keep the link that long.
         return if plan.is_empty() { plan.wave(leftovers) } else { plan };
     }
     let message = match &record.failure {
         Some(failure) => {
             let next = match &observation.script {
-                _ if failure.reason == Reason::RegionLost && observation.geo.is_some() => {
+                _ if failure.reason == Reason::RegionLost && record.inputs.desired.geo => {
                     "route users to that copy's application, and delete this RollingUpgrade".into()
                 }
                 _ if failure.reason == Reason::RegionLost => {
@@ -296,6 +283,9 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
                         .into()
                 }
                 _ if failure.reason == Reason::Discarded => discard::KEPT.into(),
+                _ if record.inputs.desired.geo => {
+                    "to upgrade in one region, remove spec.geo and change spec.retry".into()
+                }
                 _ if observation.desired.abort => "no retry while spec.abort is true".into(),
                 ScriptFacts::Wrong(why) => format!("cannot retry: spec.script: {why}"),
                 _ => RETRY_ADVICE.to_string(),

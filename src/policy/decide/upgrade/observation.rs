@@ -40,8 +40,6 @@ pub struct UpgradeObservation {
     /// The group to which a later upgrade has switched the stage's users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub successor: Option<String>,
-    /// The copies that `spec.geo` names.
-    pub geo: Option<GeoFacts>,
     /// What the upgrade of this name in the cluster of production's twin reports. `None`: nothing
     /// was heard in the last seconds.
     pub heard: Option<Progress>,
@@ -98,14 +96,6 @@ pub struct TransferFacts {
     /// For how long the stage has been down ([`Participant::why_down`]).
     #[serde(default)]
     pub stage_down_for: Duration,
-}
-
-/// The copies of production and of the stage. A group that does not admit the upgrade counts as not
-/// found.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct GeoFacts {
-    pub production: SlotFacts,
-    pub stage: SlotFacts,
 }
 
 /// One deployment of the application with its group.
@@ -238,8 +228,6 @@ pub enum DryRunProblem {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrafficFacts {
     pub selector: BTreeMap<String, String>,
-    /// The endpoint that it names for the loss of this region, `namespace/name`.
-    pub standby: Option<String>,
     /// Quorate created it for an upgrade, or its owner has offered it by a label.
     pub ours: bool,
     /// For a Service that was offered: the field managers that have set its selector.
@@ -339,13 +327,6 @@ impl UpgradeObservation {
     /// All slots, production first.
     pub fn slots(&self) -> impl Iterator<Item = (Slot, &SlotFacts)> {
         [(Slot::Production, &self.production), (Slot::Stage, &self.stage)].into_iter()
-    }
-
-    /// The copies that `spec.geo` names, production's first.
-    pub fn copies(&self) -> impl Iterator<Item = (Slot, &SlotFacts)> {
-        self.geo
-            .iter()
-            .flat_map(|geo| [(Slot::ProductionDr, &geo.production), (Slot::StageDr, &geo.stage)])
     }
 
     /// The groups that exist, production first.

@@ -66,6 +66,7 @@ pub fn inputs(observation: &UpgradeObservation) -> Inputs {
         },
         transport,
         converts: transport::by_kind(transport).converts(observation).unwrap_or_default(),
+        is_exact: true,
         desired: observation.desired.clone(),
     }
 }
@@ -86,7 +87,7 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
         slot.found.as_ref().is_some_and(is_ready)
             && slot.endpoint.as_ref().is_none_or(|it| it.selector.is_some())
     };
-    if observation.slots().chain(observation.copies()).all(|(_, slot)| is_there(slot)) {
+    if observation.slots().all(|(_, slot)| is_there(slot)) {
         Reason::PreflightFailed
     } else {
         Reason::AwaitingGroups
@@ -108,8 +109,7 @@ fn has_databases(group: &Participant) -> bool {
 
 /// Says which group takes part in another upgrade, if one does.
 pub fn busy(observation: &UpgradeObservation) -> Option<String> {
-    let copies = observation.copies().flat_map(|(_, slot)| &slot.found);
-    observation.groups().chain(copies).find_map(|group| {
+    observation.groups().find_map(|group| {
         let upgrade =
             group.upgrade.as_ref().filter(|upgrade| upgrade.uid != observation.desired.uid)?;
         Some(format!(
@@ -128,7 +128,7 @@ fn problems(observation: &UpgradeObservation, transport: &dyn Transport) -> Vec<
         problems.extend(transport.problems(observation, production, stage));
         problems.extend(production_problems(production));
         if let Some(stage) = stage {
-            problems.extend(copy_problems(production, stage, "spec.stage"));
+            problems.extend(copy_problems(production, stage));
             problems.extend(differences::of_specs(observation, production, stage));
         }
     }
@@ -152,6 +152,11 @@ pub fn local_problems(observation: &UpgradeObservation) -> Vec<String> {
             "spec.stage.endpoint: Services {old} and {new} select the same pods; give each \
              version a label of its own"
         )));
+    }
+    if observation.desired.geo {
+        problems.push(Check::GeoRemoved.says(
+            "spec.geo is no longer supported; remove it, and upgrade in one region or with twins",
+        ));
     }
     match &observation.script {
         ScriptFacts::Wrong(why) => {
@@ -199,7 +204,7 @@ fn unknown_databases(observation: &UpgradeObservation) -> Vec<String> {
 }
 
 /// `field` is the field of the spec that names the slot.
-pub fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<String> {
+fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<String> {
     let name = &slot.group;
     let service = slot.name();
     let group = match &slot.found {
@@ -284,7 +289,7 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
 /// The checks that are repeated once the stage has production's databases, each with its remedy.
 pub fn repeated(view: &UpgradeView<'_>) -> Vec<String> {
     let mut problems = production_problems(view.production);
-    problems.extend(unlisted_databases(view.production, view.stage, "spec.stage"));
+    problems.extend(unlisted_databases(view.production, view.stage));
     let transport = transport::of(view.record);
     problems.extend(transport.problems(view.observation, view.production, Some(view.stage)));
     problems.extend(differences::of_specs(view.observation, view.production, view.stage));
@@ -293,8 +298,8 @@ pub fn repeated(view: &UpgradeView<'_>) -> Vec<String> {
 }
 
 /// Problems of the group that is to receive production's databases.
-pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) -> Vec<String> {
-    let subject = format!("{field}.availabilityGroup: {}", copy.name);
+fn copy_problems(production: &Participant, copy: &Participant) -> Vec<String> {
+    let subject = format!("spec.stage.availabilityGroup: {}", copy.name);
     let mut problems = Vec::new();
     if copy.databases > 0 && copy.objects.stage_of.is_none() {
         problems.push(Check::DatabasesInSpec.says(format_args!(
@@ -302,7 +307,7 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
              spec.stageOf, or without spec.databases"
         )));
     } else {
-        problems.extend(unlisted_databases(production, copy, field));
+        problems.extend(unlisted_databases(production, copy));
     }
     let is_online = copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production);
     if is_online && has_databases(copy) {
@@ -316,7 +321,8 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
     let bytes = production.primary_facts().map_or(0, LinkProbe::data_bytes);
     if let Some(why) = copy.answering().find_map(|(_, facts)| facts.lacks_room_for(bytes)) {
         problems.push(
-            Check::StageTooSmall.says(format_args!("{field}: {why}; raise its spec.storage.size")),
+            Check::StageTooSmall
+                .says(format_args!("spec.stage: {why}; raise its spec.storage.size")),
         );
     }
     let restores = if copy.objects.stage_of.is_some() && copy.recoverable.is_some() {
@@ -330,7 +336,7 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
         .flat_map(|(name, facts)| facts.databases.keys().map(move |db| (name, db)));
     for (name, database) in foreign {
         problems.push(Check::DatabaseInTheWay.says(format_args!(
-            "{field}: {name} already has a database {database}, but must receive production's; \
+            "spec.stage: {name} already has a database {database}, but must receive production's; \
              delete group {} and its volumes, or remove the database from its availability group \
              and drop it{restores}",
             copy.name
@@ -340,18 +346,14 @@ pub fn copy_problems(production: &Participant, copy: &Participant, field: &str) 
 }
 
 /// Databases of production that a copy with `spec.databases` does not list.
-pub fn unlisted_databases(
-    production: &Participant,
-    copy: &Participant,
-    field: &str,
-) -> Option<String> {
+fn unlisted_databases(production: &Participant, copy: &Participant) -> Option<String> {
     let is_listed = |name: &DatabaseName| {
         copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
     };
     let unlisted = list(production.group_databases().iter().filter(|name| !is_listed(name)));
     let unlisted = unlisted.filter(|_| copy.databases > 0)?;
     Some(Check::DatabasesInSpec.says(format_args!(
-        "{field}.availabilityGroup: {} would not restore {unlisted} after a disaster; add that to \
+        "spec.stage.availabilityGroup: {} would not restore {unlisted} after a disaster; add that to \
          its spec.databases",
         copy.name
     )))

@@ -228,9 +228,7 @@ impl RehearsalRun<'_> {
                 let barrier = self.token();
                 let hash = self.rehearsal.script.clone();
                 let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
-                let links = links::to_other_region(self.facts, &view.observation.desired.uid)
-                    .chain([view.link()])
-                    .collect();
+                let links = links::to_twin(self.facts).chain([view.link()]).collect();
                 let order = ScriptOrder {
                     database,
                     barrier,

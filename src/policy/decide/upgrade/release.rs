@@ -42,6 +42,11 @@ pub fn answered(view: &UpgradeView<'_>, asking: Reason) -> Result<(), Unverified
         let field = format!("spec.verify[{number}]");
         return Err(match answer {
             QueryResult::Value(value) if expected.accepts(value) => continue,
+            QueryResult::Value(value)
+                if !view.record.inputs.is_exact && expected.expect == format!("{value}.0") =>
+            {
+                continue;
+            }
             QueryResult::Value(value) => {
                 let read: String = value.chars().take(MAX_REPORTED_ANSWER_LENGTH).collect();
                 Unverified::Wrong(format!(
@@ -102,13 +107,8 @@ fn without_ready_pod(view: &UpgradeView<'_>) -> Option<String> {
 }
 
 /// Makes the fence permanent, checks the logins and production's last commit, and routes users to
-/// the stage. `copies_lack` says which change of a login a copy of `spec.geo` still needs.
-pub fn switch(
-    view: &UpgradeView<'_>,
-    window: ReadOnlyWindow,
-    barrier: &Barrier,
-    copies_lack: Option<String>,
-) -> Plan {
+/// the stage.
+pub fn switch(view: &UpgradeView<'_>, window: ReadOnlyWindow, barrier: &Barrier) -> Plan {
     if !view.record.allows(Approval::Switch) {
         let message = format!(
             "verified; to route users to the stage, {}; production is {} meanwhile",
@@ -135,7 +135,7 @@ pub fn switch(
         let message = format!("waiting until the logon trigger on {names} has no time limit");
         return view.wait(Reason::Switching, message);
     }
-    if let Some(why) = logins::differ(view).or(copies_lack) {
+    if let Some(why) = logins::differ(view) {
         return view.wait(Reason::Switching, why);
     }
     // A reader's session may have outlasted the promotion of its secondary.

@@ -2,8 +2,7 @@
 //! record would roll back, and lead users to a version that lacks their writes.
 
 use super::{
-    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, geo,
-    preflight,
+    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, preflight,
     record::{Barrier, ReadOnlyWindow},
     view::UpgradeView,
 };
@@ -74,8 +73,8 @@ fn is_behind(view: &UpgradeView<'_>) -> bool {
     {
         return false;
     }
-    // A person who has promoted a copy in the other region gets the same fence.
-    if record.failed_for(Reason::RegionLost) || geo::lost(view).is_some() {
+    // Production got the same fence when a person promoted a copy of `spec.geo`.
+    if record.failed_for(Reason::RegionLost) {
         return false;
     }
     let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());

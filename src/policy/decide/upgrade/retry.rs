@@ -28,7 +28,7 @@ pub fn is_corrected(observation: &UpgradeObservation, record: &Record) -> bool {
 
 /// Whether the databases of an attempt are kept, since they may be the only evidence of what was
 /// lost.
-pub fn keeps_databases(record: &Record) -> bool {
+fn keeps_databases(record: &Record) -> bool {
     record.failed_for(Reason::RegionLost) || record.failed_for(Reason::Discarded)
 }
 
@@ -38,7 +38,7 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
     if !is_corrected(observation, record) {
         return None;
     }
-    if keeps_databases(record) {
+    if keeps_databases(record) || observation.desired.geo {
         return Some(preflight(observation, record.attempt + 1));
     }
     let next = transport::by_kind(transport::choose(observation));
@@ -52,11 +52,19 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
         return Some(preflight(observation, record.attempt + 1));
     };
     let link = observation.link();
+    if let Some(other) = links::foreign(stage, &link) {
+        let message = format!(
+            "the stage's databases are in distributed AG {other}; before another attempt, run DROP \
+             AVAILABILITY GROUP {} on each replica of {}",
+            other.quoted(),
+            stage.name
+        );
+        return Some(Plan::new(Reason::StageKept, message));
+    }
     let all =
         [left(production, &link, &BTreeSet::new()), left(stage, &link, &record.inputs.databases)]
             .concat();
-    if let Some(plan) = superseded::prove(observation, record, &[stage]).filter(|_| !all.is_empty())
-    {
+    if let Some(plan) = superseded::prove(observation, record, stage).filter(|_| !all.is_empty()) {
         return Some(plan);
     }
     // A stage with a lent replica is not Ready, which Preflight would wait for.
@@ -102,7 +110,7 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
 }
 
 /// The plan with these steps, which says what is left.
-pub fn emptying(attempt: u32, left: &[String], steps: Vec<Action>) -> Plan {
+fn emptying(attempt: u32, left: &[String], steps: Vec<Action>) -> Plan {
     let mut message = format!("attempt {attempt}: still to drop: {}", left.join(", "));
     if steps.is_empty() {
         message.push_str(
@@ -114,11 +122,7 @@ pub fn emptying(attempt: u32, left: &[String], steps: Vec<Action>) -> Plan {
 }
 
 /// Says what a group still has from the last attempt: the link, and databases.
-pub fn left(
-    group: &Participant,
-    link: &GroupName,
-    databases: &BTreeSet<DatabaseName>,
-) -> Vec<String> {
+fn left(group: &Participant, link: &GroupName, databases: &BTreeSet<DatabaseName>) -> Vec<String> {
     let mut left = Vec::new();
     for (name, facts) in &group.facts {
         left.extend(
@@ -132,7 +136,7 @@ pub fn left(
 
 /// Drops the links first, beginning with the primary's, then the databases. Once the primary has
 /// dropped a database, the copies on its secondaries are RESTORING.
-pub fn empties(
+fn empties(
     observation: &UpgradeObservation,
     stage: &Participant,
     link: &GroupName,

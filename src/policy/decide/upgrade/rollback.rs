@@ -21,6 +21,10 @@ pub fn if_required(view: &UpgradeView<'_>) -> Option<Plan> {
     if record.aborted {
         return Some(give_up(view, Reason::Aborted, "spec.abort is true".into()));
     }
+    if record.inputs.desired.geo {
+        let message = "spec.geo is no longer supported, so the other region would not be protected";
+        return Some(give_up(view, Reason::InvalidSpec, message.into()));
+    }
     let limit = view.observation.desired.read_only_limit();
     if let Some(seconds) =
         record.read_only_seconds(view.observation.at).filter(|seconds| *seconds > limit)

@@ -46,7 +46,7 @@ fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
         barrier: view.token(),
         completion: view.value(Mark::Completion),
         hash: view.record.inputs.script.clone(),
-        links: links::to_other_region(primary, &view.observation.desired.uid).collect(),
+        links: links::to_twin(primary).collect(),
         lent: None,
         waits: None,
     })

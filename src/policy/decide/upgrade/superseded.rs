@@ -60,15 +60,16 @@ fn successor(
     Successor::At { position, is_unbroken }
 }
 
-/// Records that the copies in these groups are superseded, or says why they stay. That comes before
+/// Records that the copies on the stage are superseded, or says why they stay. That comes before
 /// their links are dropped: afterwards they cannot be read. `None`: it is recorded, and still so.
 pub fn prove(
     observation: &UpgradeObservation,
     record: &Record,
-    groups: &[&Participant],
+    stage: &Participant,
 ) -> Option<Plan> {
-    let silent: Vec<_> = groups.iter().flat_map(|group| group.silent()).collect();
-    let Some(on_production) = observation.production.primary().filter(|_| silent.is_empty()) else {
+    let Some(on_production) =
+        observation.production.primary().filter(|_| stage.silent().is_empty())
+    else {
         let message = "retrying once production's primary and all stage replicas are reachable";
         return Some(Plan::new(Reason::Unreachable, message));
     };
@@ -76,7 +77,7 @@ pub fn prove(
         return Some(plan);
     }
     let mut proven = record.proven.clone();
-    for (replica, facts) in groups.iter().flat_map(|group| &group.facts) {
+    for (replica, facts) in &stage.facts {
         // A rehearsal's copy has the script's commits, and nothing else of its own.
         let is_lent = record.open_rehearsal().is_some_and(|it| it.lent == *replica);
         for database in record

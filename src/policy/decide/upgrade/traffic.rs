@@ -26,13 +26,11 @@ pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
     observation.desired.traffic.as_ref()?;
     let endpoint = observation.slot(slot).endpoint.as_ref()?;
     let selector = selector(observation, observation.slot(slot))?;
-    let standby = observation.desired.standby(&endpoint.name);
     let is_due = observation.traffic.as_ref().is_none_or(|traffic| {
         // A selector that Quorate has set, too, stays when its owner stops applying it.
         let is_shared =
             traffic.selector_managers.as_ref().is_none_or(|it| it.contains(FIELD_MANAGER));
-        let has_standby = standby.is_none() || traffic.standby == standby;
-        traffic.ours && !(traffic.selector == selector && has_standby && is_shared)
+        traffic.ours && !(traffic.selector == selector && is_shared)
     });
     is_due.then(|| Action::Lead { endpoint: endpoint.name.clone(), selector })
 }

@@ -23,9 +23,6 @@ const MAX_QUOTE_LENGTH: usize = 1_000;
 /// What the object in the other cluster reports, or why nothing is heard. `None`: no other region
 /// is waited for.
 fn heard(observation: &UpgradeObservation) -> Option<Result<&Following, String>> {
-    if let (Some(_), Some(Progress::Follows(copies))) = (&observation.geo, &observation.heard) {
-        return Some(Ok(copies));
-    }
     let twin = observation.production.found.as_ref()?.twin.as_ref()?;
     Some(match (&observation.heard, &twin.problem) {
         (Some(Progress::Follows(following)), _) => Ok(following),
@@ -80,9 +77,6 @@ fn unready(
 
 /// The problem of the twins for Preflight, with its remedy.
 pub fn problem(observation: &UpgradeObservation) -> Option<String> {
-    if observation.geo.is_some() {
-        return heard(observation)?.ok()?.problem.clone();
-    }
     let production = observation.production.found.as_ref()?;
     let stage = observation.stage.found.as_ref()?;
     if production.twin.is_some() != stage.twin.is_some() {

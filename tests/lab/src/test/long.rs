@@ -1,7 +1,7 @@
 //! The kinds of test that only `cargo lab test --long` runs.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::{Tier, in_real_time, in_simulated_time, mutants, prepare, run::Run};
 use crate::cargo::{Build, Profile};
@@ -10,9 +10,7 @@ use crate::error::{AtPath as _, Result};
 use crate::ip_family::IpFamily;
 use crate::layout::{Layout, Region};
 use crate::release::{self, Release};
-use crate::{
-    binaries, cluster, demo_import, history, images, lint, parallel, platforms, product, store,
-};
+use crate::{binaries, cluster, demo_import, images, lint, parallel, platforms, product, store};
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub(super) enum Part {
@@ -22,8 +20,6 @@ pub(super) enum Part {
     Release,
     /// Install the last commit with `cargo install --git`
     CargoInstall,
-    /// Update from each release to this version; needs the Git history
-    Versions,
     /// Try IPv6, dual stack, network and admission policies, and the engines of Flux and Argo CD
     Platforms,
     /// Try four database drivers, and back up to Azurite
@@ -48,7 +44,6 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
         Part::Faults => faults(run, &prepare(run)?),
         Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
         Part::CargoInstall => try_installed(run, cargo_install(run)?, &prepare(run)?),
-        Part::Versions => versions(run, &prepare(run)?),
         Part::Platforms => platforms(run, &prepare(run)?),
         Part::Selftest => selftest(run, &prepare(run)?),
         Part::Drivers => drivers(run, &prepare(run)?),
@@ -68,14 +63,10 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     };
     let other_operators = || {
         parallel::take_only_idle_time();
-        let built = (trial_release(run)?, cargo_install(run)?);
-        // Last, because Cargo compiles no test while it compiles these.
-        history::RELEASES.iter().try_for_each(|commit| released(run, commit).map(drop))?;
-        Ok(built)
+        Ok((trial_release(run)?, cargo_install(run)?))
     };
     let on_the_lab = || {
         let ((), (release, installed)) = parallel::both(with_these_images, other_operators)?;
-        versions(run, images)?;
         try_release(run, &release, images)?;
         try_installed(run, installed, images)
     };
@@ -91,21 +82,10 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
 
 /// Runs the cluster tests whose names begin with one of these, in the east.
 fn modules(run: &Run<'_>, names: &[&str]) -> Result<()> {
-    modules_in(run, Region::East, names, &[])
-}
-
-/// The same in any cluster that is up, and with environment variables for these tests alone.
-fn modules_in(
-    run: &Run<'_>,
-    region: Region,
-    names: &[&str],
-    settings: &[(&str, &Path)],
-) -> Result<()> {
-    let mut tests = run.on_a_cluster(region)?;
+    let mut tests = run.on_a_cluster(Region::East)?;
     tests.args(["--filterset", &format!("test(/^({})/)", names.join("|"))]);
-    tests.envs(settings.iter().copied());
     let what = format!("cluster tests ({})", names.join(" "));
-    run.step(&what, || run.count(&mut tests, &format!("modules-{region}")))
+    run.step(&what, || run.count(&mut tests, "modules"))
 }
 
 fn faults(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
@@ -202,31 +182,6 @@ fn cargo_install(run: &Run<'_>) -> Result<PathBuf> {
 fn try_installed(run: &Run<'_>, program: PathBuf, images: &[PathBuf]) -> Result<()> {
     run.set("QUORATE_REPOSITORY", binaries::workspace()?);
     with_operator(run, images::other_operator("installed", &program)?, "install::", images)
-}
-
-fn released(run: &Run<'_>, commit: &str) -> Result<PathBuf> {
-    run.step(&format!("release {commit}"), || history::build(commit, run.progress))
-}
-
-/// Updates each release.
-fn versions(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
-    // Each needs a new cluster, and a lab has two.
-    for pair in history::RELEASES.chunks(2) {
-        let mut images = images.to_vec();
-        for commit in pair {
-            images.push(images::other_operator(commit, &released(run, commit)?.join("quorate"))?);
-        }
-        let play = |region: Region, chosen: Option<&&str>| {
-            let Some(commit) = chosen else { return Ok(()) };
-            let folder = history::build(commit, run.progress)?;
-            modules_in(run, region, &["versions::"], &[("QUORATE_RELEASED", &folder)])
-        };
-        run.on_a_new_lab(cluster::up_with_twin, &images, || {
-            parallel::both(|| play(Region::East, pair.first()), || play(Region::West, pair.get(1)))
-                .map(drop)
-        })?;
-    }
-    Ok(())
 }
 
 fn long_stories(run: &Run<'_>) -> Result<()> {

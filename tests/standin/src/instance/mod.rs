@@ -76,9 +76,9 @@ pub fn edition(pid: &str) -> Result<(&'static str, i32), String> {
     Ok(match pid.to_lowercase().as_str() {
         "" | "developer" => ("Developer Edition (64-bit)", 3),
         "enterprisedeveloper" => ("Enterprise Developer Edition (64-bit)", 3),
-        // The pages about containers use the first name. The second is deprecated: only a table of
-        // editions has it (MicrosoftDocs/sql-docs PR 10232).
-        "developerstandard" | "standarddeveloper" => ("Standard Developer Edition (64-bit)", 2),
+        // The name in the pages about containers. A table of editions has it the other way round
+        // (MicrosoftDocs/sql-docs PR 10232).
+        "developerstandard" => ("Standard Developer Edition (64-bit)", 2),
         "evaluation" => ("Enterprise Evaluation Edition (64-bit)", 3),
         "enterprise" | "enterprisecore" => ("Enterprise Edition: Core-based Licensing (64-bit)", 3),
         "standard" => ("Standard Edition (64-bit)", 2),

@@ -29,24 +29,24 @@ pub fn of_link(production: &Participant, stage: Option<&Participant>) -> Vec<Str
     }
     if let Some(stage) = stage {
         problems.extend(edition_problems(stage));
-        problems.extend(other_version(production, stage, "spec.stage"));
+        problems.extend(other_version(production, stage));
     }
     problems
 }
 
-pub fn other_version(production: &Participant, copy: &Participant, field: &str) -> Option<String> {
+fn other_version(production: &Participant, copy: &Participant) -> Option<String> {
     let old = major(&production.primary_facts()?.server.version)?;
     let new = major(&copy.primary_facts()?.server.version)?;
     (old != new).then(|| {
         Check::VersionDiffers.says(format_args!(
-            "{field}.availabilityGroup: {} runs version {new} and production {old}; automatic \
+            "spec.stage.availabilityGroup: {} runs version {new} and production {old}; automatic \
              seeding needs the same (error 946); set the same image",
             copy.name
         ))
     })
 }
 
-pub fn edition_problems(group: &Participant) -> Vec<String> {
+fn edition_problems(group: &Participant) -> Vec<String> {
     let other = group
         .answering()
         .filter(|(_, facts)| facts.server.engine_edition != ENTERPRISE_ENGINE_EDITION);
@@ -69,10 +69,10 @@ pub fn of_groups(observation: &UpgradeObservation, production: &Participant) -> 
             production.name
         )));
     }
-    if observation.geo.is_some() || observation.groups().any(|group| group.twin.is_some()) {
+    if observation.groups().any(|group| group.twin.is_some()) {
         problems.push(Check::SeveralRegions.says(
             "a stage that follows log backups works in one region only; remove spec.twin from both \
-             groups and spec.geo from the upgrade, and add a twin after the switch",
+             groups, and add a twin after the switch",
         ));
     }
     problems

@@ -1,8 +1,8 @@
-//! Command lines that were written for a release, given to the program of this tree.
+//! Command lines that are stored in Jobs or typed by people, given to the program of this tree.
 
 use std::{
     fs,
-    os::unix::fs::{PermissionsExt, symlink},
+    os::unix::fs::symlink,
     path::Path,
     process::{Command, Stdio},
 };
@@ -41,38 +41,6 @@ fn mount(folder: &Path, files: &[(&str, &str)]) {
 }
 
 #[test]
-fn the_init_container_of_format_1_gets_its_certificate_and_its_settings_at_each_start() {
-    let pod = tempfile::tempdir().unwrap();
-    let pod = pod.path();
-    mount(&pod.join("certificate"), &[("tls.crt", "certificate"), ("tls.key", "")]);
-    let arguments = "prepare --certificate=certificate --to=mssql --set=network.forceencryption=0 \
-                     --set=sqlagent.enabled=true";
-    for key in ["first", "renewed"] {
-        fs::write(pod.join("certificate/tls.key"), key).unwrap();
-        let ended = quorate(pod, arguments);
-        assert_eq!(ended.code, 0, "{}", ended.stderr);
-        assert_eq!(fs::read_to_string(pod.join("mssql/tls/tls.key")).unwrap(), key);
-    }
-    assert_eq!(fs::read_to_string(pod.join("mssql/tls/tls.crt")).unwrap(), "certificate");
-    assert_eq!(
-        fs::metadata(pod.join("mssql/tls/tls.key")).unwrap().permissions().mode() & 0o777,
-        0o400
-    );
-    assert_eq!(
-        fs::read_to_string(pod.join("mssql/mssql.conf")).unwrap(),
-        "[hadr]\nhadrenabled = 1\n\n[network]\nforceencryption = 0\ntlscert = \
-         /var/opt/mssql/tls/tls.crt\ntlskey = /var/opt/mssql/tls/tls.key\ntlsprotocols = \
-         1.2\n\n[sqlagent]\nenabled = true\n"
-    );
-    for (wrong, named) in
-        [("nowhere", "nowhere/tls.crt"), ("certificate --set=Network.TlsKey=x", "Network.TlsKey")]
-    {
-        let ended = quorate(pod, &format!("prepare --to=mssql --certificate={wrong}"));
-        assert!(ended.code == 2 && ended.stderr.contains(named), "{}", ended.stderr);
-    }
-}
-
-#[test]
 fn the_job_of_a_script_gets_as_far_as_its_instance_with_the_arguments_and_the_hash_of_format_1() {
     let pod = tempfile::tempdir().unwrap();
     let pod = pod.path();
@@ -104,23 +72,22 @@ fn explain_takes_a_file_or_a_group() {
     for file in ["seen.json", "seen", "stdin"] {
         fs::write(
             folder.join(file),
-            super::text("crds/released/c68f967/observations/ManualFailoverOnly.json"),
+            super::text("tests/generated/observations/c68f967/ManualFailoverOnly.json"),
         )
         .unwrap();
     }
     fs::write(folder.join("orders"), "notes about the group").unwrap();
     fs::write(folder.join("newer"), r#"{"format": {"number": 99, "needs": 98}}"#).unwrap();
     for (arguments, code, words) in [
-        ("seen.json", 0, "ManualFailoverOnly: "),
-        ("seen", 0, "ManualFailoverOnly: "),
-        ("-", 0, "ManualFailoverOnly: "),
+        ("--file seen.json", 0, "ManualFailoverOnly: "),
+        ("--file -", 0, "ManualFailoverOnly: "),
         ("--file seen.json", 0, "saved in format 1"),
-        ("seen.json --json", 0, "{\n  \"reason\": \"ManualFailoverOnly\""),
-        ("missing.json", 2, "error: missing.json: "),
-        ("./orders", 2, "./orders is not an observation"),
-        ("newer", 2, "use a version with format 98 or later"),
+        ("--file seen.json --json", 0, "{\n  \"reason\": \"ManualFailoverOnly\""),
+        ("--file missing.json", 2, "error: missing.json: "),
+        ("--file orders", 2, "orders is not an observation"),
+        ("--file newer", 2, "use a version with format 98 or later"),
         ("orders", 1, "no-cluster"),
-        ("seen -n shop", 1, "no-cluster"),
+        ("seen", 1, "no-cluster"),
     ] {
         let ended = quorate(folder, &format!("explain {arguments}"));
         let said = if code == 0 { &ended.stdout } else { &ended.stderr };

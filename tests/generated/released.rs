@@ -1,13 +1,15 @@
-//! The names that people write into scripts, queries and values files. `crds/offered.txt` lists
-//! them, one in a line, and each release has a copy of that list.
+//! The names that people write into manifests, scripts, queries and values files. `crds/offered.txt`
+//! lists them, one in a line. `released/` has that list and the examples of the last release.
 
-use super::{releases, text};
-use crate::deploy::{files, read};
+use crate::{
+    deploy::{accepted, files, read},
+    text,
+};
 use clap::{Command, CommandFactory};
 use quorate::{
     cli::{Cli, Exit},
     decide::{
-        self, backup, deprecated,
+        self, backup,
         distributed::LinkStep,
         observation::upgrade::UpgradeStep,
         step::twin::TwinStep,
@@ -18,7 +20,7 @@ use quorate::{
     telemetry::metrics::Outcome,
 };
 use serde_json::Value;
-use std::{collections::BTreeSet, fmt::Display};
+use std::{collections::BTreeSet, fmt::Display, sync::LazyLock};
 use strum::{VariantArray, VariantNames};
 
 #[derive(Default)]
@@ -30,6 +32,14 @@ impl Offered {
         offered.command("quorate", &Cli::command());
         offered.add("exit", Exit::VARIANTS.iter().map(|exit| format!("{} {exit:?}", *exit as u8)));
         offered.words();
+        for (_, definition) in quorate::api::crds().unwrap() {
+            let kind = format!("field {}", definition["spec"]["names"]["kind"].as_str().unwrap());
+            offered.fields(
+                &kind,
+                "",
+                &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"],
+            );
+        }
         offered.monitoring();
         offered.chart_values("", &read("deploy/chart/values.yaml")[0]);
         offered.literals("src", "key", "quorate.dev/");
@@ -44,14 +54,15 @@ impl Offered {
         self.0.extend(names.into_iter().map(|name| format!("{kind} {name}")));
     }
 
-    /// A deprecated name counts only while there is the name that it stands for.
-    fn add_deprecated(&mut self, kind: &str, names: &deprecated::Names) {
-        for (name, deprecated) in names.0 {
-            assert!(
-                self.0.contains(&format!("{kind} {name}")),
-                "{deprecated} stands for {name}, which is no {kind}"
-            );
-            self.add(kind, [deprecated]);
+    /// The fields that the API reference lists.
+    fn fields(&mut self, kind: &str, prefix: &str, schema: &Value) {
+        static REFERENCE: LazyLock<String> =
+            LazyLock::new(|| text("docs/reference/api.md").replace("[]", ""));
+        let schema = schema.get("items").unwrap_or(schema);
+        for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+            let path = format!("{prefix}{name}");
+            self.add(kind, REFERENCE.contains(&format!("`{path}`")).then_some(&path));
+            self.fields(kind, &format!("{path}."), field);
         }
     }
 
@@ -92,10 +103,6 @@ impl Offered {
         self.add("step", LinkStep::VARIANTS);
         self.add("step", TwinStep::VARIANTS);
         self.add("step", quorate::model::managed::ObjectChange::VARIANTS);
-        self.add_deprecated("group-reason", &deprecated::REASONS);
-        self.add_deprecated("check", &deprecated::CHECKS);
-        self.add_deprecated("part", &deprecated::PARTS);
-        self.add_deprecated("step", &deprecated::STEPS);
     }
 
     /// Alerts, and the documented metrics with their labels. `tests/stories/metrics.rs` compares
@@ -175,44 +182,20 @@ fn the_list_of_offered_names_is_what_the_code_says() {
 }
 
 #[test]
-fn every_name_that_a_release_offered_is_still_there() {
-    let offered = Offered::now().0;
-    let mut gone = Vec::new();
-    for release in releases() {
-        let released = text(&format!("{release}/offered.txt"));
-        assert!(
-            released.lines().any(|line| line == "command quorate run"),
-            "{release} lacks its list of names"
-        );
-        gone.extend(
-            released
-                .lines()
-                .filter(|line| !offered.contains(*line))
-                .map(|line| format!("{release}: {line}")),
-        );
-    }
-    assert!(
-        gone.is_empty(),
-        "deprecate these instead of removing them (docs/reference/compatibility.md):\n{}",
-        gone.join("\n")
-    );
-}
-
-#[test]
-fn every_deprecated_name_is_in_the_documentation() {
-    let mut rows = "| What | Deprecated | Use |\n|---|---|---|\n".to_string();
-    for (kind, names) in [
-        ("reason", deprecated::REASONS),
-        ("check", deprecated::CHECKS),
-        ("part", deprecated::PARTS),
-        ("step", deprecated::STEPS),
-    ] {
-        rows.extend(
-            names
-                .0
-                .iter()
-                .map(|(name, deprecated)| format!("| {kind} | `{deprecated}` | `{name}` |\n")),
-        );
-    }
-    crate::table("docs/reference/compatibility.md", "src/policy/decide/deprecated.rs", &rows);
+fn the_names_and_examples_of_the_last_release_work_unless_the_changelog_has_an_upgrade_step() {
+    let (offered, changelog) = (Offered::now().0, text("CHANGELOG.md"));
+    let released = text("tests/generated/released/offered.txt");
+    assert!(released.lines().any(|line| line == "command quorate run"), "the list is lost");
+    // The last word of a line, or the metric or the top field to which that word belongs.
+    let has_step = |line: &str| {
+        let name = line.rsplit(' ').next().unwrap().trim_start_matches('$');
+        let metric = line.strip_prefix("metric ").and_then(|rest| rest.split(' ').next());
+        let field = name.match_indices('.').nth(1).map(|(end, _)| &name[..end]);
+        let mut names = [name].into_iter().chain(metric).chain(field);
+        names.any(|name| changelog.contains(&format!("`{name}`")))
+    };
+    let gone = released.lines().filter(|line| !offered.contains(*line) && !has_step(line));
+    assert_eq!(Vec::from_iter(gone), [""; 0], "CHANGELOG.md has no upgrade step for these");
+    let [groups, upgrades] = accepted("tests/generated/released/examples");
+    assert!(groups > 0 && upgrades > 0, "the examples are lost");
 }

@@ -1,21 +1,21 @@
 //! Observations that the released operators saved (`tests/stories/releases/observations.rs`). Each
-//! file has the name of the reason that its operator decided.
+//! file has the name of the reason that its operator decided, as that reason is called today.
 
-use super::{releases, text};
-use crate::deploy::files;
+use crate::{deploy::files, text};
 use quorate::{
     cli::explain::explain,
     decide::{
-        self, Observation, deprecated,
+        self, Observation,
         saved::{self, Saved},
     },
     model::{Writers, format::Format},
 };
 use serde_json::{Value, json};
 
+const FOLDER: &str = "tests/generated/observations";
+
 fn observation(release: &str, reason: &str) -> Value {
-    serde_json::from_str(&text(&format!("crds/released/{release}/observations/{reason}.json")))
-        .unwrap()
+    serde_json::from_str(&text(&format!("{FOLDER}/{release}/{reason}.json"))).unwrap()
 }
 
 fn group(observation: &Value) -> Observation {
@@ -27,20 +27,16 @@ fn group(observation: &Value) -> Observation {
 
 #[test]
 fn each_is_explained_with_the_reason_that_its_release_gave_and_can_be_saved_again() {
-    for release in releases() {
-        let names = files(&format!("{release}/observations"));
+    for release in ["c68f967", "4204bb0", "621f7de8", "20112db7", "19a0a39b"] {
+        let names = files(&format!("{FOLDER}/{release}"));
         assert!(!names.is_empty(), "{release} lacks observations");
         for name in names {
-            let path = format!("{release}/observations/{name}");
+            let path = format!("{FOLDER}/{release}/{name}");
             let json = text(&path);
             let words = explain(&json, false).unwrap_or_else(|error| panic!("{path} {error}"));
             let plan: Value = serde_json::from_str(&explain(&json, true).unwrap()).unwrap();
             let reason = plan["reason"].as_str().unwrap();
-            let released = name.trim_end_matches(".json");
-            assert!(
-                reason == released || deprecated::REASONS.of(reason) == Some(released),
-                "{path}\n{words}"
-            );
+            assert_eq!(reason, name.trim_end_matches(".json"), "{path}\n{words}");
             let (read, _) = saved::read(&json).unwrap();
             let again = match &read {
                 Saved::Group(group) => saved::write(group),

@@ -1,7 +1,0 @@
-apiVersion: kustomize.config.k8s.io/v1beta1
-kind: Kustomization
-resources:
-  - availabilitygroups.yaml
-  - backups.yaml
-  - failovers.yaml
-  - rollingupgrades.yaml
