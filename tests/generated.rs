@@ -57,7 +57,7 @@ fn same(path: &str, text: &str) {
     let there = fs::read_to_string(&file).unwrap_or_default();
     assert!(
         there == text,
-        "{path} is out of date: run QUORATE_REGENERATE=1 cargo test --test generated"
+        "{path} is out of date: run QUORATE_REGENERATE=1 cargo lab test generated"
     );
 }
 

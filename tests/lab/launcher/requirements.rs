@@ -45,7 +45,8 @@ const CLUSTER: [Requirement; 7] = [
 
 const PYTHON: Requirement = Requirement {
     probe: "python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))'",
-    cause: "the installer of Kubernetes needs Python 3.15 or later as python3, with venv",
+    cause: "the installer of nextest and Kubernetes needs Python 3.15 or later as python3, with \
+            venv",
     remedy: "install Python 3.15 or later with its module venv, and put it first on the PATH.",
 };
 
@@ -76,7 +77,11 @@ fn of(words: &[&str]) -> Vec<&'static Requirement> {
             CLUSTER.iter().chain([&GO, &NODE, &JAVA]).collect()
         }
         ["release", ..] if words.contains(&"--no-test") => vec![&PYTHON],
-        ["release" | "test" | "tiers", ..] => CLUSTER.iter().chain([&GO, &NODE]).collect(),
+        ["test", "--only", "stories" | "states" | "search"] | ["seeds" | "mutants", ..] => {
+            vec![&PYTHON]
+        }
+        ["test", names @ ..] if names.iter().all(|name| !name.starts_with('-')) => vec![&PYTHON],
+        ["release" | "test", ..] => CLUSTER.iter().chain([&GO, &NODE]).collect(),
         ["store", ..] if words.contains(&"--azure") => vec![&NODE],
         ["bench" | "install", ..] | ["demo", "disaster" | "import"] => {
             CLUSTER.iter().chain([&GO]).collect()
@@ -109,6 +114,9 @@ mod tests {
             ("demo upgrade", "id python3"),
             ("demo disaster", "id python3 go"),
             ("--region west up", "id python3"),
+            ("test", "python3"),
+            ("test life::", "python3"),
+            ("test --cluster", "id python3 go node"),
             ("test --all", "id python3 go node"),
             ("test --only drivers", "id python3 go node javac"),
             ("test --long", "id python3 go node javac"),

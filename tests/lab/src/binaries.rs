@@ -11,9 +11,8 @@ use crate::progress::Progress;
 use crate::{install, python};
 
 /// Kubernetes and what the lab needs beside it, as conda-forge has built them.
-const PACKAGES: [&str; 9] = [
+const PACKAGES: [&str; 8] = [
     "actionlint==1.7.12",
-    "cargo-nextest==0.9.132",
     "coredns==1.8.4",
     "etcd==3.4.16",
     "go-sqlcmd==1.10.0",
@@ -22,6 +21,7 @@ const PACKAGES: [&str; 9] = [
     "kubernetes-node==1.34.3",
     "kubernetes-server==1.34.3",
 ];
+const NEXTEST: &str = "cargo-nextest==0.9.132";
 /// The installer for packages of conda-forge.
 const INSTALLER: &str = "py-rattler==0.30.2";
 const INSTALL: &str = include_str!("../programs/kubernetes.py");
@@ -73,12 +73,20 @@ pub(crate) fn fingerprint<'a>(parts: impl IntoIterator<Item = (&'a str, &'a [u8]
 
 /// Installs [`PACKAGES`], unless they are in the cache.
 pub(crate) fn packaged(progress: Progress) -> Result<Binaries> {
-    let folder = install::once("kubernetes", &PACKAGES.join(" "), |folder| {
+    from_conda_forge("Kubernetes", &PACKAGES, progress)
+}
+
+pub(crate) fn nextest(progress: Progress) -> Result<PathBuf> {
+    Ok(from_conda_forge("nextest", &[NEXTEST], progress)?.program("cargo-nextest"))
+}
+
+fn from_conda_forge(name: &str, packages: &[&str], progress: Progress) -> Result<Binaries> {
+    let folder = install::once(&name.to_lowercase(), &packages.join(" "), |folder| {
         let python = python::environment("rattler", INSTALLER, progress)?;
-        let what = "installing Kubernetes";
+        let what = &format!("installing {name}");
         progress.say(what);
         let mut command = Command::new(python.join("python"));
-        command.args(["-c", INSTALL]).arg(folder).args(PACKAGES);
+        command.args(["-c", INSTALL]).arg(folder).args(packages);
         // A package that has arrived stays here, also if the installer dies.
         command.env("RATTLER_CACHE_DIR", cache()?.join("conda"));
         install::download(&mut command, folder, what, progress)

@@ -87,11 +87,11 @@ enum Command {
         #[arg(default_value = "failover")]
         story: Story,
     },
-    /// Run what has to pass before a merge: format, lints, tests, and tests on the cluster
+    /// Check the format, and run Clippy, the rules and the cheap stories; needs no root
     Test(test::Choice),
     /// Play the random tests with new seeds for some time
     Seeds(test::seeds::Seeds),
-    /// Measure the cost and coverage of each story, and write which ones can wait for `test --all`
+    /// Write the list of slow stories from the times of the last `test --all`
     Tiers,
     /// Mutation tests: remove one part of the protocol at a time and check that tests fail
     Mutants {
@@ -237,10 +237,11 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             locked("demo").and_then(|_lock| show(&layout, story, progress))?
         }
         Command::Test(choice) => {
-            return locked("test").and_then(|_lock| test::run(&layout, &choice, progress));
+            let _lock = choice.needs_cluster().then(|| locked("test")).transpose()?;
+            return test::run(&layout, &choice, progress);
         }
         Command::Seeds(options) => return test::seeds::run(&layout, &options, progress),
-        Command::Tiers => return test::choose_tiers(&layout, progress),
+        Command::Tiers => test::tiers::choose(progress)?,
         Command::Mutants { words } => return test::mutants(&layout, words.as_deref(), progress),
         Command::Install => {
             cluster::needs(layout.region())?;

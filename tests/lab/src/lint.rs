@@ -33,14 +33,19 @@ enum Language {
     Shell,
 }
 
-pub(crate) fn run(progress: Progress) -> Result<()> {
+pub(crate) fn format(progress: Progress) -> Result<()> {
+    let mut format = Command::new("cargo");
+    format.args(["fmt", "--all", "--check"]).current_dir(binaries::workspace()?);
+    let log = binaries::cache()?.join("format.log");
+    shell::long_job(&mut format, &log, "checking the format", progress)
+}
+
+pub(crate) fn all(progress: Progress) -> Result<()> {
+    format(progress)?;
     let tree = binaries::workspace()?;
     let cache = binaries::cache()?;
     let own = ["-type", "f", "-not", "-path", "*/node_modules/*"];
     let files = shell::output(Command::new("find").args(FOLDERS).args(own).current_dir(&tree))?;
-    let mut format = Command::new("cargo");
-    format.args(["fmt", "--all", "--check"]).current_dir(&tree);
-    shell::long_job(&mut format, &cache.join("lint.log"), "checking the format", progress)?;
     let mut workflows = Command::new(binaries::packaged(progress)?.program("actionlint"));
     // It would take these two from the PATH, so that the result depended on the machine.
     let shellcheck = packages::program("shellcheck", "shellcheck", progress)?;

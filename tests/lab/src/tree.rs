@@ -6,6 +6,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
 
 use crate::binaries;
 use crate::error::{AtPath as _, Result};
@@ -14,9 +15,10 @@ use crate::progress::Progress;
 /// These names are neither copied nor removed from the copy.
 const LEFT_OUT: [&str; 3] = [".git", "node_modules", "target"];
 
-/// Brings the copy up to date, once, and keeps other commands out of it until this one ends.
+static LOCK: Mutex<Option<File>> = Mutex::new(None);
+
+/// Brings the copy up to date, once, and keeps other commands out of it until [`release`].
 pub(crate) fn copy(progress: Progress) -> Result<PathBuf> {
-    static LOCK: Mutex<Option<File>> = Mutex::new(None);
     let copy = binaries::cache()?.join("tree");
     let mut held = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
     if held.is_none() {
@@ -30,6 +32,31 @@ pub(crate) fn copy(progress: Progress) -> Result<PathBuf> {
         *held = Some(lock);
     }
     Ok(copy)
+}
+
+/// Lets other commands compile in the copy.
+pub(crate) fn release() {
+    LOCK.lock().unwrap_or_else(PoisonError::into_inner).take();
+}
+
+/// Gives this clone the files that tests have written in the copy since then.
+pub(crate) fn copy_back(since: SystemTime, progress: Progress) -> Result<()> {
+    newer(&copy(progress)?, &binaries::workspace()?, since, progress)
+}
+
+fn newer(from: &Path, to: &Path, since: SystemTime, progress: Progress) -> Result<()> {
+    if from.is_dir() {
+        let mut names = names(from)?.into_iter();
+        return names
+            .try_for_each(|name| newer(&from.join(&name), &to.join(&name), since, progress));
+    }
+    if fs::symlink_metadata(from).and_then(|file| file.modified()).at(from)? > since
+        && !is_same(from, to)
+    {
+        progress.say(format!("writing {}", to.display()));
+        fs::create_dir_all(to.parent().unwrap_or(to)).and_then(|()| fs::copy(from, to)).at(to)?;
+    }
+    Ok(())
 }
 
 /// Makes the folder `to` equal to `from`, and touches only what differs.

@@ -2,17 +2,22 @@
 //! says, and the oracle judges.
 //!
 //! `QUORATE_CASE='Hibernated Delete' cargo lab test states::a_sample` plays one case. With only the
-//! state or the act, it plays all of their cases.
+//! state or the act, it plays all of their cases. `cargo lab test --only states` plays each pair of
+//! an upgrade's step and an act in one role, and with `QUORATE_LONG` in every role.
 
 pub mod acts;
 mod git;
 mod scene;
 
-use crate::stage::{budget, in_a_world_of_its_own};
+use crate::{
+    stage::{budget, in_a_world_of_its_own},
+    world::is_long,
+};
 use acts::Act;
 use quorate::decide::observation::upgrade::UpgradeStep;
 use scene::{Scene, State};
 use std::{
+    collections::BTreeMap,
     panic::{AssertUnwindSafe, catch_unwind},
     time::Instant,
 };
@@ -36,6 +41,34 @@ fn cases() -> Vec<(State, Act)> {
     let acts =
         |state: State| Act::all(&state.spec()).into_iter().filter(move |act| state.allows(act));
     State::all().into_iter().flat_map(|state| acts(state).map(move |act| (state, act))).collect()
+}
+
+/// Each act once in each state. The four roles in a step of an upgrade count as one state, and take
+/// turns.
+fn each_pair_once() -> Vec<(State, Act)> {
+    let mut pairs = BTreeMap::<_, Vec<_>>::new();
+    for (state, act) in cases() {
+        let place = state.step().map_or_else(|| format!("{state:?}"), |step| step.to_string());
+        pairs.entry(format!("{place} {act:?}")).or_default().push((state, act));
+    }
+    let turn = |(number, mut roles): (usize, Vec<_>)| roles.swap_remove(number % roles.len());
+    pairs.into_values().enumerate().map(turn).collect()
+}
+
+#[test]
+fn each_step_meets_each_act_and_each_role_has_its_share() {
+    let (all, chosen) = (cases(), each_pair_once());
+    for (state, act) in &all {
+        let is_like = |other: &State| {
+            other == state || state.step().is_some_and(|step| other.step() == Some(step))
+        };
+        assert!(
+            chosen.iter().any(|(other, its)| its == act && is_like(other)),
+            "{state:?} {act:?}"
+        );
+        assert!(chosen.iter().any(|(other, _)| other == state), "{state:?} is never played");
+    }
+    println!("{} of {} cases", chosen.len(), all.len());
 }
 
 async fn play(state: State, act: &Act) {
@@ -91,7 +124,8 @@ macro_rules! parts {
             #[test]
             #[ignore = "long"]
             fn $name() {
-                play_all(cases().into_iter().skip($index).step_by(PARTS));
+                let cases = if is_long() { cases() } else { each_pair_once() };
+                play_all(cases.into_iter().skip($index).step_by(PARTS));
             }
         )*
     };

@@ -74,6 +74,17 @@ impl State {
         Self::iter().flat_map(variants).collect()
     }
 
+    /// The step of the upgrade in which the group takes part.
+    pub fn step(self) -> Option<UpgradeStep> {
+        match self {
+            Self::ProductionIn(step)
+            | Self::StageIn(step)
+            | Self::SourceOfBackupsIn(step)
+            | Self::RestoredStageIn(step) => Some(step),
+            _ => None,
+        }
+    }
+
     pub fn allows(self, act: &Act) -> bool {
         let is_of_upgrade =
             matches!(act, Act::DeleteUpgrade | Act::AbortUpgrade) || act.needs_git();

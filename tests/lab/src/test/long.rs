@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::{Tier, in_real_time, in_simulated_time, mutants, prepare, run::Run};
+use super::{Tier, in_real_time, in_simulated_time, mutants, on_two_clusters, prepare, run::Run};
 use crate::cargo::{Build, Profile};
 use crate::drivers::Driver;
 use crate::error::{AtPath as _, Result};
@@ -30,16 +30,25 @@ pub(super) enum Part {
     Import,
     /// Play the stories that wait out long timers, or repeat others with twins or at other moments
     Stories,
+    /// Play the table of states and acts
+    States,
     /// Search deeply for sequences of events that lose a commit
     Search,
     /// Check the format, and lint what needs nothing compiled
     Lint,
 }
 
+impl Part {
+    pub(super) fn needs_cluster(self) -> bool {
+        !matches!(self, Self::Stories | Self::States | Self::Search | Self::Lint)
+    }
+}
+
 pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
     match part {
-        Part::Lint => run.step("linters", || lint::run(run.progress)),
+        Part::Lint => run.step("linters", || lint::all(run.progress)),
         Part::Stories => long_stories(run),
+        Part::States => states(run),
         Part::Search => deep_search(run),
         Part::Faults => faults(run, &prepare(run)?),
         Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
@@ -54,7 +63,8 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
 /// Runs `--all` and every part. The lab never waits for work that does not need it.
 pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     let with_these_images = || {
-        in_real_time(run, images, Tier::All)?;
+        on_two_clusters(run, images, Tier::All)?;
+        in_real_time(run, Tier::All)?;
         import(run)?;
         drivers(run, images)?;
         selftest(run, images)?;
@@ -73,6 +83,7 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
     let without_the_lab = || {
         in_simulated_time(run, Tier::All)?;
         long_stories(run)?;
+        states(run)?;
         deep_search(run)?;
         // Last, because it changes the source in the copy of the tree.
         mutants::kill(run, "")
@@ -185,12 +196,17 @@ fn try_installed(run: &Run<'_>, program: PathBuf, images: &[PathBuf]) -> Result<
 }
 
 fn long_stories(run: &Run<'_>) -> Result<()> {
-    run.tests("long", &["--test=stories", "--run-ignored=only"])?;
-    let mut recordings = run.nextest("run")?;
-    recordings.args(["--test=stories", "releases::"]).env("QUORATE_LONG", "1");
+    let programs = run.compile_all()?;
+    run.tests(&programs, "long", &["--run-ignored=only"])?;
+    let mut recordings = run.nextest(&programs, "run")?;
+    recordings.arg("releases::").env("QUORATE_LONG", "1");
     run.step("every recording", || run.count(&mut recordings, "default"))
 }
 
+fn states(run: &Run<'_>) -> Result<()> {
+    run.tests(&run.compile_all()?, "states", &["--run-ignored=only"])
+}
+
 fn deep_search(run: &Run<'_>) -> Result<()> {
-    run.tests("search", &["--test=decide", "--run-ignored=only"])
+    run.tests(&run.compile_all()?, "search", &["--run-ignored=only"])
 }

@@ -6,7 +6,8 @@
 //! | [`report`] | says what passed, and where the time went |
 //! | [`long`] | the kinds of test that only `--long` runs |
 //! | [`seeds`] | tries more seeds |
-//! | [`tiers`] | finds the stories that can wait for `--all` |
+//! | [`tiers`] | says which tests run when |
+//! | [`targets`] | finds the program that has a test |
 //! | [`mutants`] | checks that tests fail when a safeguard is removed |
 
 mod long;
@@ -14,31 +15,37 @@ mod mutants;
 mod report;
 mod run;
 pub(crate) mod seeds;
-mod tiers;
+mod targets;
+pub(crate) mod tiers;
 
 use std::path::PathBuf;
+use std::time::SystemTime;
+use std::{env, fs};
 
 use crate::drivers::Driver;
 use crate::error::Result;
 use crate::layout::{Layout, Region};
 use crate::progress::Progress;
 use crate::release::Release;
-use crate::{cluster, images, lint, parallel, product, store};
+use crate::{cargo, cluster, images, lint, parallel, product, store, tree};
 use long::Part;
 use run::Run;
+use tiers::Tier;
 
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct Choice {
-    /// Run only tests whose name contains one of these words, and need no cluster
+    /// Run only tests whose name contains one of these words, or the tests of a program such as
+    /// `decide`; needs no cluster
     names: Vec<String>,
-    /// Add the tests that can wait until a piece of work is finished
+    /// Run everything that `.ci/run` does, and the slow tests
     #[arg(long)]
     all: bool,
     /// Run every kind of test once: `--all`, and each part of `--only`
     #[arg(long)]
     long: bool,
-    /// Run only the tests of `--all` that need a cluster
+    /// Run what else has to pass before a merge: tests on a cluster, tests and linters that need
+    /// other programs, and the slow stories that read recordings or kill mutants
     #[arg(long)]
     cluster: bool,
     /// Run only one part of `--long`
@@ -46,26 +53,48 @@ pub(crate) struct Choice {
     only: Option<Part>,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Tier {
-    BeforeMerge,
-    All,
+impl Choice {
+    pub(crate) fn needs_cluster(&self) -> bool {
+        self.all || self.long || self.cluster || self.only.is_some_and(Part::needs_cluster)
+    }
 }
 
 /// Runs tests. Returns the exit code.
 pub(crate) fn run(layout: &Layout, choice: &Choice, progress: Progress) -> Result<i32> {
     Run::reported(layout, progress, |run| match *choice {
         Choice { only: Some(part), .. } => long::only(run, part),
-        Choice { cluster: true, .. } => on_two_clusters(run, &prepare(run)?, Tier::All),
+        Choice { cluster: true, .. } => with_clusters(run, Tier::Cluster),
         Choice { long: true, .. } => long::all(run, &prepare(run)?),
-        Choice { all: true, .. } => usual(run, Tier::All),
-        _ if choice.names.is_empty() => usual(run, Tier::BeforeMerge),
-        _ => {
-            run.install_tools()?;
-            let names: Vec<_> = choice.names.iter().map(String::as_str).collect();
-            run.tests("named", &[names.as_slice(), &["--run-ignored=all"]].concat())
-        }
+        Choice { all: true, .. } => with_clusters(run, Tier::All),
+        _ if choice.names.is_empty() => quick(run),
+        _ => named(run, &choice.names),
     })
+}
+
+fn quick(run: &Run<'_>) -> Result<()> {
+    run.step("the format", || lint::format(run.progress))?;
+    run.compile_all()?;
+    parallel::both(|| in_real_time(run, Tier::Quick), || in_simulated_time(run, Tier::Quick))
+        .map(drop)
+}
+
+fn named(run: &Run<'_>, names: &[String]) -> Result<()> {
+    let (filter, targets) = targets::of(run.build.tree(), names)?;
+    let programs = run.compile("named", &targets)?;
+    // Tests that write files do that in the copy of the tree.
+    let writes =
+        ["QUORATE_REGENERATE", "INSTA_UPDATE"].into_iter().any(|name| env::var_os(name).is_some());
+    let began = SystemTime::now();
+    if !writes {
+        tree::release();
+    }
+    if run.has_tests(&programs, &format!("({filter}) & {}", tiers::NEED_PROGRAMS))? {
+        run.install_tools()?;
+    }
+    let mut options = vec!["--filterset", &filter, "--run-ignored=all"];
+    options.extend(writes.then_some("--ignore-default-filter"));
+    run.tests(&programs, "named", &options)?;
+    if writes { tree::copy_back(began, run.progress) } else { Ok(()) }
 }
 
 /// Writes a release and tries it.
@@ -81,10 +110,6 @@ pub(crate) fn mutants(layout: &Layout, words: Option<&str>, progress: Progress) 
     Run::reported(layout, progress, |run| mutants::kill(run, words.unwrap_or_default()))
 }
 
-pub(crate) fn choose_tiers(layout: &Layout, progress: Progress) -> Result<i32> {
-    Run::reported(layout, progress, tiers::choose)
-}
-
 /// Installs, lints and builds whatever a cluster needs, before one competes for the processors.
 /// Returns the images.
 fn prepare(run: &Run<'_>) -> Result<Vec<PathBuf>> {
@@ -93,7 +118,7 @@ fn prepare(run: &Run<'_>) -> Result<Vec<PathBuf>> {
 
 fn prepare_for(run: &Run<'_>, tier: Tier) -> Result<Vec<PathBuf>> {
     let others = || {
-        run.step("linters", || lint::run(run.progress))?;
+        run.step("linters", || lint::all(run.progress))?;
         run.install_tools()?;
         run.choose_drivers(&[Driver::Python])?;
         cluster::install(run.progress)?;
@@ -107,25 +132,37 @@ fn prepare_for(run: &Run<'_>, tier: Tier) -> Result<Vec<PathBuf>> {
     Ok(images)
 }
 
-fn usual(run: &Run<'_>, tier: Tier) -> Result<()> {
+fn with_clusters(run: &Run<'_>, tier: Tier) -> Result<()> {
     let images = prepare_for(run, tier)?;
-    parallel::both(|| in_real_time(run, &images, tier), || in_simulated_time(run, tier)).map(drop)
+    let on_time = || {
+        on_two_clusters(run, &images, tier)?;
+        in_real_time(run, tier)
+    };
+    parallel::both(on_time, || in_simulated_time(run, tier)).map(drop)
 }
 
-fn in_real_time(run: &Run<'_>, images: &[PathBuf], tier: Tier) -> Result<()> {
-    on_two_clusters(run, images, tier)?;
-    run.tests("real-time", &["--filterset", &tiers::filter(run, tier)?])
+fn in_real_time(run: &Run<'_>, tier: Tier) -> Result<()> {
+    let filter = tiers::filter(run.build.tree(), tier)?;
+    run.tests(&run.compile_all()?, "real-time", &["--filterset", &filter])
 }
 
 /// The compiler and tests with a simulated clock can do with the processor time that others leave.
 fn in_simulated_time(run: &Run<'_>, tier: Tier) -> Result<()> {
     parallel::take_only_idle_time();
-    run.compile(&["--tests", "--benches"])?;
-    run.tests("simulated", &["--filterset", &tiers::filter(run, tier)?])
+    let mut tests = run.nextest(&run.compile_all()?, "run")?;
+    tests.args(["--filterset", &tiers::filter(run.build.tree(), tier)?]);
+    if tier == Tier::All {
+        let _ = fs::remove_file(tiers::times()?);
+        let runner =
+            format!("CARGO_TARGET_{}_RUNNER", cargo::TARGET.to_uppercase().replace('-', "_"));
+        tests.env(runner, run.build.tree().join(".cargo/timed"));
+        tests.env("QUORATE_TIMES", tiers::times()?);
+    }
+    run.step("tests (simulated)", || run.count(&mut tests, "simulated"))
 }
 
 fn on_two_clusters(run: &Run<'_>, images: &[PathBuf], tier: Tier) -> Result<()> {
-    let chosen = ["--filterset", &tiers::filter(run, tier)?];
+    let chosen = ["--filterset", &tiers::cluster_filter(run.build.tree(), tier)?];
     let with_quorate = |region: Region| {
         product::deploy(&run.layout.of(region), run.progress)?;
         run.cluster_tests(region, region.name(), &chosen)

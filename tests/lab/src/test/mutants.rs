@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{report, run::Run};
+use super::{
+    report,
+    run::{Programs, Run},
+};
 use crate::error::{AtPath as _, Error, Result};
-use crate::shell;
+use crate::{shell, tree};
 
 /// The environment variable with the number of the mutant whose part is removed.
 const SWITCH: &str = "QUORATE_MUTANT";
@@ -511,18 +514,20 @@ pub(super) fn is_killer(test: &str) -> bool {
 /// Removes each part whose description has these words. The error names every test that passed
 /// without its part.
 pub(super) fn kill(run: &Run<'_>, words: &str) -> Result<()> {
+    tree::copy(run.progress)?;
     for (file, text) in with_switches(run.build.tree())? {
         fs::write(&file, text).at(&file)?;
     }
     let chosen = || MUTANTS.iter().enumerate().filter(|(_, mutant)| mutant.without.contains(words));
-    let mut whole = run.nextest("run")?;
-    whole.args(TARGETS).args(chosen().map(|(_, mutant)| mutant.story));
+    let programs = run.compile("mutants", &TARGETS)?;
+    let mut whole = run.nextest(&programs, "run")?;
+    whole.args(chosen().map(|(_, mutant)| mutant.story));
     run.step("the mutants' tests", || run.count(&mut whole, "mutants"))?;
     run.has_passed("mutants")?;
     let mut survivors = Vec::new();
     run.step("mutants", || {
         chosen().try_for_each(|(number, mutant)| {
-            let dies = mutant.dies(number, run)?;
+            let dies = mutant.dies(number, run, &programs)?;
             let outcome = if dies { "fails" } else { "passes" };
             let told = format!("{} {outcome} without {}", mutant.story, mutant.without);
             run.progress.say(&told);
@@ -559,9 +564,9 @@ fn with_switches(tree: &Path) -> Result<BTreeMap<PathBuf, String>> {
 
 impl Mutant {
     /// Whether the test fails without the part. It is an error if the test did not run.
-    fn dies(&self, number: usize, run: &Run<'_>) -> Result<bool> {
-        let mut test = run.nextest("run")?;
-        test.args(TARGETS).args(["--profile=mutants", self.story]).env(SWITCH, number.to_string());
+    fn dies(&self, number: usize, run: &Run<'_>, programs: &Programs) -> Result<bool> {
+        let mut test = run.nextest(programs, "run")?;
+        test.args(["--profile=mutants", self.story]).env(SWITCH, number.to_string());
         let results = run.results("mutants");
         let _ = fs::remove_file(&results);
         let log = run.logs.join(format!("mutant-{number}.log"));

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use serde_json::Value;
 
 use super::report::{self, Report};
 use crate::cargo::{self, Build, Profile};
@@ -15,7 +17,7 @@ use crate::drivers::{self, Driver};
 use crate::error::{AtPath as _, Error, Result};
 use crate::layout::{Layout, Region};
 use crate::progress::Progress;
-use crate::{binaries, cli, cluster, images, kubectl, packages, product, python, shell};
+use crate::{binaries, cli, cluster, images, kubectl, packages, product, python, shell, tree};
 
 /// The database driver reads the trust store of the machine for every connection. No test needs
 /// one, so it is empty.
@@ -30,6 +32,29 @@ pub(super) struct Run<'a> {
     /// Environment variables for the tests.
     settings: Mutex<BTreeMap<&'static str, OsString>>,
     report: Mutex<Report>,
+    /// All test programs, once they are compiled.
+    all_programs: Mutex<Option<Programs>>,
+}
+
+/// A folder with copies of compiled test programs. Nextest runs them without Cargo, so another
+/// command may compile meanwhile.
+#[derive(Clone)]
+pub(super) struct Programs(PathBuf);
+
+/// An empty folder for logs that no other command uses, and the lock that keeps it so.
+fn own_logs() -> Result<(PathBuf, File)> {
+    let all = binaries::cache()?.join("logs");
+    fs::create_dir_all(&all).at(&all)?;
+    for number in 1.. {
+        let lock = all.join(format!("{number}.lock"));
+        let lock = File::create(&lock).at(&lock)?;
+        if lock.try_lock().is_ok() {
+            let logs = all.join(number.to_string());
+            let _ = fs::remove_dir_all(&logs);
+            return fs::create_dir(&logs).at(&logs).map(|()| (logs, lock));
+        }
+    }
+    Err(Error::refused("too many commands run at once"))
 }
 
 fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -43,10 +68,8 @@ impl<'a> Run<'a> {
         progress: Progress,
         work: impl FnOnce(&Self) -> Result<()>,
     ) -> Result<i32> {
-        let logs = binaries::cache()?.join("logs");
+        let (logs, _lock) = own_logs()?;
         let build = Build::of_the_copy(progress)?;
-        let _ = fs::remove_dir_all(&logs);
-        fs::create_dir_all(&logs).at(&logs)?;
         let run = Self {
             layout,
             progress,
@@ -54,10 +77,24 @@ impl<'a> Run<'a> {
             logs,
             settings: Mutex::default(),
             report: Mutex::default(),
+            all_programs: Mutex::default(),
         };
-        let outcome = run.build.fetch(progress).and_then(|()| work(&run));
+        let outcome = run.prepare().and_then(|()| work(&run));
+        let _ = fs::remove_dir_all(run.logs.join("programs"));
         let has_passed = locked(&run.report).print(outcome.as_ref().err(), progress);
         Ok(i32::from(!has_passed))
+    }
+
+    /// Downloads the libraries, and writes the files that nextest needs beside the programs.
+    fn prepare(&self) -> Result<()> {
+        self.build.fetch(self.progress)?;
+        let mut metadata = self.build.command(&["metadata", "--no-deps", "--format-version=1"]);
+        let file = self.logs.join("metadata.json");
+        fs::write(&file, shell::output(&mut metadata)?).at(&file)?;
+        let file = self.build.tree().join(".config/nextest.toml");
+        let profiles = fs::read_to_string(&file).at(&file)?;
+        let file = self.logs.join("nextest.toml");
+        fs::write(&file, format!("{profiles}\n[store]\ndir = {:?}\n", self.logs)).at(&file)
     }
 
     /// Runs one part. Its name is shown when it begins, and its duration in the report.
@@ -91,58 +128,101 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Compiles these targets. A warning of Clippy is a failure.
-    pub(super) fn compile(&self, targets: &[&str]) -> Result<()> {
+    /// Compiles everything, once. A warning of Clippy is a failure. From then on, other commands may
+    /// use the copy of the tree.
+    pub(super) fn compile_all(&self) -> Result<Programs> {
+        let mut compiled = locked(&self.all_programs);
+        if let Some(programs) = compiled.clone() {
+            return Ok(programs);
+        }
         let mut command = Command::new("cargo");
-        self.build.for_tests(command.args(["build", "--profile=test"])).args(targets);
+        self.build.for_tests(command.args(["build", "--profile=test", "--tests", "--benches"]));
         let log = self.logs.join("build.log");
-        let what = format!("compiling {}", targets.join(" "));
-        self.step(&what, || cargo::compile(&mut command, &log, "compiling tests", self.progress))?;
-        cargo::first_message(&log, "warning").map_or(Ok(()), Err)
+        self.step("compiling", || cargo::compile(&mut command, &log, "compiling", self.progress))?;
+        cargo::first_message(&log, "warning").map_or(Ok(()), Err)?;
+        let programs = self.compile("all", &["--tests"])?;
+        tree::release();
+        Ok(compiled.insert(programs).clone())
+    }
+
+    /// Compiles the test programs that Cargo's options name, and copies them.
+    pub(super) fn compile(&self, name: &str, targets: &[&str]) -> Result<Programs> {
+        tree::copy(self.progress)?;
+        let mut list = Command::new(binaries::nextest(self.progress)?);
+        self.build.for_tests(list.args(["nextest", "list"])).args(targets);
+        list.args(["--offline", "--list-type=binaries-only", "--message-format=json"]);
+        let log = self.logs.join(format!("build-{name}.log"));
+        let what = format!("test programs ({})", targets.join(" "));
+        self.step(&what, || cargo::compile(&mut list, &log, "compiling", self.progress))?;
+        let json = shell::lines(&log).into_iter().rfind(|line| line.starts_with('{'));
+        let mut listed: Value = serde_json::from_str(&json.unwrap_or_default())
+            .map_err(|source| Error::Json { what: "nextest list".into(), source })?;
+        let folder = self.programs(name).0;
+        fs::create_dir_all(&folder).at(&folder)?;
+        let binaries = listed.get_mut("rust-binaries").and_then(Value::as_object_mut);
+        for binary in binaries.into_iter().flat_map(|binaries| binaries.values_mut()) {
+            let Some(path) = binary.get_mut("binary-path") else { continue };
+            let compiled = PathBuf::from(path.as_str().unwrap_or_default());
+            let copy = folder.join(compiled.file_name().unwrap_or_default());
+            fs::copy(&compiled, &copy).at(&compiled)?;
+            *path = copy.to_string_lossy().into();
+        }
+        let file = folder.join("binaries.json");
+        fs::write(&file, listed.to_string()).at(&file)?;
+        Ok(Programs(folder))
+    }
+
+    fn programs(&self, name: &str) -> Programs {
+        Programs(self.logs.join("programs").join(name))
     }
 
     /// Builds the images and the tests that run on a cluster.
     pub(super) fn images(&self) -> Result<Vec<PathBuf>> {
         let images =
             self.step("images", || images::workspace(Profile::Optimized, self.progress))?;
-        self.compile(&["--test=cluster"])?;
-        // With these two files nextest does not start Cargo, which may be busy then.
-        let mut list = self.nextest("list")?;
-        list.args(["--test=cluster", "--list-type=binaries-only", "--message-format=json"]);
-        let metadata = self.build.command(&["metadata", "--locked", "--format-version=1"]);
-        for (mut command, name) in [(list, "binaries.json"), (metadata, "metadata.json")] {
-            let file = self.logs.join(name);
-            fs::write(&file, shell::output(&mut command)?).at(&file)?;
-        }
+        self.compile("cluster", &["--test=cluster"])?;
         Ok(images)
     }
 
-    fn nextest_program(&self) -> Result<PathBuf> {
-        Ok(binaries::packaged(self.progress)?.program("cargo-nextest"))
-    }
-
-    /// A command of nextest that compiles what it needs.
-    pub(super) fn nextest(&self, verb: &str) -> Result<Command> {
-        let mut command = Command::new(self.nextest_program()?);
-        self.build.for_tests(command.args(["nextest", verb])).arg("--offline");
-        command.envs(NO_TRUST_STORE).envs(locked(&self.settings).iter());
+    /// A command of nextest for these programs.
+    pub(super) fn nextest(&self, programs: &Programs, verb: &str) -> Result<Command> {
+        let mut command = Command::new(binaries::nextest(self.progress)?);
+        self.with_programs(command.args(["nextest", verb]), programs).envs(NO_TRUST_STORE);
         Ok(command)
     }
 
+    fn with_programs<'c>(&self, nextest: &'c mut Command, programs: &Programs) -> &'c mut Command {
+        nextest.arg("--binaries-metadata").arg(programs.0.join("binaries.json"));
+        nextest.arg("--cargo-metadata").arg(self.logs.join("metadata.json"));
+        nextest.arg("--config-file").arg(self.logs.join("nextest.toml"));
+        // The searches of tests/decide go to their usual bounds.
+        nextest.env("QUORATE_THOROUGH", "1");
+        nextest.current_dir(self.build.tree()).envs(locked(&self.settings).iter())
+    }
+
+    pub(super) fn has_tests(&self, programs: &Programs, filter: &str) -> Result<bool> {
+        let mut list = self.nextest(programs, "list")?;
+        list.args(["--message-format=oneline", "--run-ignored=all", "--filterset", filter]);
+        Ok(!shell::output(&mut list)?.trim().is_empty())
+    }
+
     /// Runs the tests of a profile that need no cluster.
-    pub(super) fn tests(&self, profile: &str, arguments: &[&str]) -> Result<()> {
-        let what = format!("tests ({profile})");
-        self.step(&what, || self.count(self.nextest("run")?.args(arguments), profile))
+    pub(super) fn tests(
+        &self,
+        programs: &Programs,
+        profile: &str,
+        arguments: &[&str],
+    ) -> Result<()> {
+        let mut tests = self.nextest(programs, "run")?;
+        self.step(&format!("tests ({profile})"), || self.count(tests.args(arguments), profile))
     }
 
     /// A command of nextest that runs tests in the network of a cluster.
     pub(super) fn on_a_cluster(&self, region: Region) -> Result<Command> {
-        let mut command = cli::inside(&self.layout.of(region), &[self.nextest_program()?.into()])?;
+        let nextest = binaries::nextest(self.progress)?;
+        let mut command = cli::inside(&self.layout.of(region), &[nextest.into()])?;
         command.args(["nextest", "run", "--run-ignored=only", "--test-threads=1"]);
-        command.arg("--success-output=final");
-        command.arg("--binaries-metadata").arg(self.logs.join("binaries.json"));
-        command.arg("--cargo-metadata").arg(self.logs.join("metadata.json"));
-        command.current_dir(self.build.tree()).envs(locked(&self.settings).iter());
+        self.with_programs(command.arg("--success-output=final"), &self.programs("cluster"));
         Ok(command)
     }
 
@@ -159,7 +239,7 @@ impl<'a> Run<'a> {
 
     /// The file in which nextest writes the results of a profile.
     pub(super) fn results(&self, profile: &str) -> PathBuf {
-        self.build.tree().join("target/nextest").join(profile).join("junit.xml")
+        self.logs.join(profile).join("junit.xml")
     }
 
     /// Runs nextest with a profile, and adds its results to the report. A failed test is told at

@@ -8,6 +8,7 @@ use super::run::Run;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::progress::Progress;
+use crate::tree;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Seeds {
@@ -24,13 +25,14 @@ pub(crate) struct Seeds {
 /// Ends at the first seed that fails. Returns the exit code.
 pub(crate) fn run(layout: &Layout, options: &Seeds, progress: Progress) -> Result<i32> {
     Run::reported(layout, progress, |run| {
-        run.compile(&["--test=stories", "--test=decide", "--test=outside"])?;
+        let programs =
+            run.compile("seeds", &["--test=stories", "--test=decide", "--test=outside"])?;
+        tree::release();
         let began = Instant::now();
         let first = options.from.unwrap_or(jiff::Timestamp::now().as_second().unsigned_abs());
         for seed in (first..).take_while(|_| began.elapsed() < options.time.unsigned_abs()) {
             progress.say(format!("seed {seed}"));
-            let mut tests = run.nextest("run")?;
-            tests.args(["--test=stories", "--test=decide", "--test=outside"]);
+            let mut tests = run.nextest(&programs, "run")?;
             tests.arg("--run-ignored=all").args(&options.names);
             run.count(tests.env("QUORATE_SEED", seed.to_string()), "seeds")?;
             run.has_passed("seeds").map_err(|error| {
