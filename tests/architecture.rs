@@ -58,28 +58,16 @@ fn every_module_uses_only_those_below_it() {
         ("resources", &["model"]),
         ("api", &["model"]),
         ("text", &[]),
-        ("crypto", &[]),
         ("sql", &["model", "decide", "text"]),
-        ("store", &["model", "crypto", "decide", "sql", "text"]),
-        ("backup", &["model", "crypto", "decide", "sql", "store", "text"]),
+        ("store", &["model", "decide", "sql", "text"]),
+        ("backup", &["model", "decide", "sql", "store", "text"]),
         ("assess", &["api", "model", "decide", "sql"]),
         ("leader", &[]),
         ("k8s", &["model", "api", "leader"]),
         ("telemetry", &["decide"]),
         (
             "controller",
-            &[
-                "api",
-                "crypto",
-                "decide",
-                "k8s",
-                "leader",
-                "model",
-                "resources",
-                "sql",
-                "telemetry",
-                "text",
-            ],
+            &["api", "decide", "k8s", "leader", "model", "resources", "sql", "telemetry", "text"],
         ),
         (
             "cli",
@@ -89,7 +77,6 @@ fn every_module_uses_only_those_below_it() {
                 "text",
                 "backup",
                 "controller",
-                "crypto",
                 "decide",
                 "leader",
                 "model",
@@ -199,6 +186,17 @@ fn pure_modules_know_no_clock_no_chance_and_no_input_or_output() {
     let pure: Vec<_> = sources("src").into_iter().filter(|(path, _)| pure(path)).collect();
     let comment = |line: &str| line.trim_start().starts_with("//");
     nowhere(&words, &pure, comment);
+}
+
+/// `Message` keeps a remedy apart from its cause until it is printed.
+#[test]
+fn no_rule_writes_a_remedy_into_a_text() {
+    let mut texts = [sources("src/policy"), sources("src/backup")].concat();
+    texts.retain(|(path, _)| !path.ends_with("model/message.rs"));
+    for (_, text) in &mut texts {
+        text.truncate(text.find("#[cfg(test)]").unwrap_or(text.len()));
+    }
+    nowhere(&["To fix", ". To \\", "; also:"], &texts, |_| false);
 }
 
 #[test]

@@ -36,14 +36,14 @@ pub fn condition(
     kind: ConditionType,
     holds: impl Into<Option<bool>>,
     reason: impl Display,
-    message: &str,
+    message: impl Display,
 ) -> Condition {
     // The API server refuses messages of more than 32768 characters.
     Condition {
         type_: <&str>::from(kind).into(),
         status: holds.into().map_or("Unknown", |holds| if holds { "True" } else { "False" }).into(),
         reason: reason.to_string(),
-        message: message.chars().take(32_000).collect(),
+        message: format!("{:.32000}", message.to_string()),
         last_transition_time: Time(Timestamp::UNIX_EPOCH),
         observed_generation: None,
     }

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     decide::backup::archive::drill_moment,
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, JobOutcome, Restore, Source, SqlAddress},
         upgrade::Verification,
     },
@@ -52,8 +52,10 @@ pub(super) async fn run(
     // If a database has no backup at all, the restore below fails with a message that names the
     // database.
     if moment.is_none() && databases.iter().all(|database| outline.has(database, None)) {
-        let message = "the databases share no restorable point in time in the last day. To fix: \
-                       see condition Recoverable";
+        let message = Message::with_remedy(
+            "the databases share no restorable point in time in the last day",
+            "see condition Recoverable",
+        );
         return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
     let sources = databases
@@ -115,10 +117,12 @@ async fn verified(
     if verification.accepts(&value) {
         return Ok(());
     }
-    let remedy =
-        "To fix: restore and inspect that point in time, or correct spec.backup.drill.verify";
+    let remedy = "restore and inspect that point in time, or correct spec.backup.drill.verify";
     Err(BackupError::new(
         BackupFault::RestoreFailed,
-        format!("returned {:?}, expected {:?}. {remedy}", quoted(&value), quoted(expect)),
+        Message::with_remedy(
+            format!("returned {:?}, expected {:?}", quoted(&value), quoted(expect)),
+            remedy,
+        ),
     ))
 }

@@ -1,7 +1,10 @@
 //! Classifies errors of SQL Server and the object store by their remedy.
 
 use crate::{
-    model::backup::{BackupFault, Obstacle, Problem, Provider, Store, with_remedy},
+    model::{
+        Message,
+        backup::{BackupFault, Problem, Provider, Store},
+    },
     sql::{self, error::guard},
     store,
 };
@@ -50,39 +53,35 @@ pub(super) struct BackupError {
     pub is_transient: bool,
     /// The number of SQL Server's error.
     pub number: Option<i32>,
-    /// The description of the error, without the remedy.
-    pub message: String,
-    pub remedy: Option<String>,
+    pub message: Message,
     /// See [`Problem::needed_bytes`].
     pub needed_bytes: BTreeMap<String, u64>,
 }
 
 impl std::fmt::Display for BackupError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.pad(&with_remedy(&self.message, self.remedy.as_deref()))
+        self.message.fmt(f)
     }
 }
 
 impl BackupError {
-    pub fn new(cause: BackupFault, message: impl Into<String>) -> Self {
+    pub fn new(cause: BackupFault, message: impl Into<Message>) -> Self {
         Self {
             cause: Some(cause),
             is_transient: cause == BackupFault::StoreUnreachable,
             number: None,
             needed_bytes: BTreeMap::new(),
             message: message.into(),
-            remedy: None,
         }
     }
 
-    pub fn transient(message: impl Into<String>) -> Self {
+    pub fn transient(message: impl Into<Message>) -> Self {
         Self {
             cause: None,
             is_transient: true,
             number: None,
             needed_bytes: BTreeMap::new(),
             message: message.into(),
-            remedy: None,
         }
     }
 
@@ -101,7 +100,7 @@ impl BackupError {
             ),
             _ => remedy(cause, store),
         };
-        Self { remedy, ..Self::new(cause, message) }
+        Self::new(cause, Message::new(message, remedy))
     }
 
     pub fn of_sql(error: &sql::Error, store: &Store) -> Self {
@@ -128,13 +127,13 @@ impl BackupError {
             }
             None => None,
         };
-        let message = store::without_signatures(&refusal.to_string()).trim_end_matches('.').into();
+        let message = store::without_signatures(&refusal.to_string());
+        let message = Message::new(message.trim_end_matches('.'), remedy);
         Self {
             cause,
             is_transient,
             number: Some(refusal.number),
             message,
-            remedy,
             needed_bytes: BTreeMap::new(),
         }
     }
@@ -150,12 +149,14 @@ impl BackupError {
         match provider {
             Provider::S3 => {
                 self.is(&[3236, 3238])
-                    || self.number.is_some_and(|number| is_wrong_parameter(number, &self.message))
+                    || self
+                        .number
+                        .is_some_and(|number| is_wrong_parameter(number, self.message.cause()))
             }
             Provider::AzureBlob => {
                 self.is(&[3063])
                     || self.is(&[3202])
-                        && self.message.contains(" 1117(")
+                        && self.message.cause().contains(" 1117(")
                         && bytes > MIN_BLOB_CAPACITY_BYTES
             }
         }
@@ -163,16 +164,12 @@ impl BackupError {
 
     /// Prefixes the message with the operation that failed.
     pub fn during(self, what: impl std::fmt::Display) -> Self {
-        Self { message: format!("{what}: {}", self.message), ..self }
+        Self { message: self.message.map_cause(|why| format!("{what}: {why}")), ..self }
     }
 
     pub fn problem(self, otherwise: BackupFault) -> Problem {
         let cause = self.cause.unwrap_or(otherwise);
-        Problem { cause, message: self.to_string(), needed_bytes: self.needed_bytes }
-    }
-
-    pub fn obstacle(self, otherwise: BackupFault) -> Obstacle {
-        Obstacle { cause: self.cause.unwrap_or(otherwise), fact: self.message, remedy: self.remedy }
+        Problem { cause, message: self.message, needed_bytes: self.needed_bytes }
     }
 }
 

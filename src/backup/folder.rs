@@ -12,7 +12,7 @@ use crate::{
         receipt::{self, Catalogue, EPOCHS_PER_ERA, Files, Header, MAX_STRIPES, Orphan, Receipt},
     },
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, BackupKind, SqlAddress, size_in_words},
     },
     sql::backup::{
@@ -63,7 +63,8 @@ pub(super) async fn delete_all(
         };
         match deleted {
             Err(store::Error::Leased) => {
-                let message = format!("{path}/{object} is leased. To fix: release the lease");
+                let message =
+                    Message::with_remedy(format!("{path}/{object} is leased"), "release the lease");
                 return Err(BackupError::new(BackupFault::RetentionFailed, message));
             }
             Err(error) if error.cause() == BackupFault::StoreRefused => {
@@ -71,7 +72,7 @@ pub(super) async fn delete_all(
                                   the bucket's lock period";
                 return Err(BackupError::new(
                     BackupFault::RetentionFailed,
-                    format!("the object store {error}. To fix: {remedy}"),
+                    Message::with_remedy(format!("the object store {error}"), remedy),
                 ));
             }
             answer => pod.map_store_error(answer)?,
@@ -118,8 +119,9 @@ impl<'a> Folder<'a> {
             let files = new_files(primary, kind, stripes);
             let media = self.media(&files);
             if media.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH) {
-                let message = format!(
-                    "its URL exceeds {MAX_URL_LENGTH} characters. To fix: use a shorter path"
+                let message = Message::with_remedy(
+                    format!("its URL exceeds {MAX_URL_LENGTH} characters"),
+                    "use a shorter path",
                 );
                 return Err(BackupError::new(BackupFault::Unsupported, message).during(what));
             }
@@ -164,7 +166,7 @@ impl<'a> Folder<'a> {
                 // same message.
                 Err(error) => {
                     return Err(BackupError {
-                        message: error.message.replace(&files.stem, ".."),
+                        message: error.message.map_cause(|cause| cause.replace(&files.stem, "..")),
                         ..error
                     }
                     .during(what));

@@ -3,7 +3,7 @@
 use super::{error::BackupError, pod::BackupPod};
 use crate::{
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, KEY_FOLDER, SqlAddress},
     },
     sql::{
@@ -66,9 +66,9 @@ pub(super) async fn require(
     }
     let found = pod.query(at, certificate::QUERY, certificate::read).await?;
     let Some(missing) = needed.iter().find(|it| !found.has_private_key(it)) else { return Ok(()) };
-    let message = format!(
-        "it needs certificate {missing:.40}. To fix: list its Secret in \
-         spec.encryption.certificates"
+    let message = Message::with_remedy(
+        format!("it needs certificate {missing:.40}"),
+        "list its Secret in spec.encryption.certificates",
     );
     Err(BackupError::new(BackupFault::KeyNotInBackup, message))
 }

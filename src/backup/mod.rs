@@ -9,9 +9,9 @@
 //! SQL Server ends the running statements.
 
 mod all_replicas;
-mod apply;
 mod backups;
 mod check;
+mod copy;
 mod database;
 mod drill;
 mod error;

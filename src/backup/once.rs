@@ -12,7 +12,7 @@ use crate::{
         receipt::{Header, Receipt},
     },
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, BackupKind, JobOutcome, JobResult},
     },
 };
@@ -92,7 +92,10 @@ pub(super) async fn logs(pod: &BackupPod) -> Result<JobOutcome, BackupError> {
 }
 
 fn no_database() -> BackupError {
-    BackupError::new(BackupFault::BackupFailed, "the group has no database. To fix: add one")
+    BackupError::new(
+        BackupFault::BackupFailed,
+        Message::with_remedy("the group has no database", "add one"),
+    )
 }
 
 /// Takes a backup of one database. Waits without a timeout while another backup of the

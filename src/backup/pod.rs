@@ -5,7 +5,7 @@ use super::{BackupMetrics, error::BackupError};
 use crate::{
     decide::backup::due::{BackupHistory, Primary},
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{
             BackupFault, OWN_STORE_FOLDER, PodOrder, Problem, SAS_TOKEN, STORE_FOLDER, SqlAddress,
             Store,
@@ -122,9 +122,9 @@ impl BackupPod {
         let secret = &self.order.store.secret;
         if let Some(start) = self.credentials().ok()?.starts().filter(|it| *it > (self.world.now)())
         {
-            let message = format!(
-                "the {SAS_TOKEN} in Secret {secret} is valid only from {start:.0}. To fix: make \
-                 one without a start time"
+            let message = Message::with_remedy(
+                format!("the {SAS_TOKEN} in Secret {secret} is valid only from {start:.0}"),
+                "make one without a start time",
             );
             return Some(Problem::new(BackupFault::StoreRefused, message));
         }
@@ -134,8 +134,10 @@ impl BackupPod {
             left if left.is_positive() => (BackupFault::StoreKeyExpires, "expires"),
             _ => (BackupFault::StoreRefused, "expired"),
         };
-        let message =
-            format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}. To fix: replace it");
+        let message = Message::with_remedy(
+            format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}"),
+            "replace it",
+        );
         Some(Problem::new(cause, message))
     }
 
@@ -229,9 +231,12 @@ impl BackupPod {
         if provider.is_s3() || major > 15 || length <= 256 {
             return Ok(());
         }
-        let message = format!(
-            "the {SAS_TOKEN} in Secret {secret} has {length} characters, and SQL Server 2019 takes \
-             256. To fix: sign it with the account key, not with a user delegation key"
+        let message = Message::with_remedy(
+            format!(
+                "the {SAS_TOKEN} in Secret {secret} has {length} characters, and SQL Server 2019 \
+                 takes 256"
+            ),
+            "sign it with the account key, not with a user delegation key",
         );
         Err(BackupError::new(BackupFault::StoreRefused, message))
     }
@@ -329,7 +334,7 @@ impl BackupPod {
         attempt: impl Fn() -> F,
     ) -> Result<T, BackupError> {
         let mut waited = Duration::ZERO;
-        let mut reported = String::new();
+        let mut reported = Message::default();
         loop {
             let began = Instant::now();
             match Box::pin(attempt()).await {
@@ -351,8 +356,10 @@ impl BackupPod {
 
 /// Refuses S3 on SQL Server versions before 2022, which cannot use it.
 pub(super) fn supported(store: &Store, major: u32) -> Result<(), BackupError> {
-    let message =
-        "S3 needs SQL Server 2022 or later. To fix: use a newer image, or Azure Blob Storage";
+    let message = Message::with_remedy(
+        "S3 needs SQL Server 2022 or later",
+        "use a newer image, or Azure Blob Storage",
+    );
     if store.provider.is_s3() && major < 16 {
         Err(BackupError::new(BackupFault::Unsupported, message))
     } else {

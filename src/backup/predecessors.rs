@@ -8,7 +8,7 @@
 use super::{backups::Backups, error::BackupError, replay::RestoreChain};
 use crate::{
     decide::backup::{archive::Archive, lines::History},
-    model::{backup::Source, line::Predecessor},
+    model::{Message, backup::Source, line::Predecessor},
     sql::backup::url::url,
 };
 use jiff::Timestamp;
@@ -59,11 +59,11 @@ pub(super) async fn find_chain(
     history: &History,
     archive: Archive,
     source: &Source,
-) -> Result<Result<RestoreChain, String>, BackupError> {
+) -> Result<Result<RestoreChain, Message>, BackupError> {
     let Source { database, moment, era, .. } = source;
-    let missing = |backups: &Backups<'_>, why: String| {
+    let missing = |backups: &Backups<'_>, why: Message| {
         let era = era.map(|era| format!(" for era {era}")).unwrap_or_default();
-        format!("in {}{era}, {why}", url(&own.pod.order.store, backups.group.as_str()))
+        why.prefixed(format!("in {}{era}, ", url(&own.pod.order.store, backups.group.as_str())))
     };
     let mut why = match archive.plan(database, *moment) {
         Ok(found) => return Ok(Ok(RestoreChain::of(&own.group, found))),
@@ -72,9 +72,9 @@ pub(super) async fn find_chain(
     if let Some((_, Some(left))) = history.first()
         && moment.is_some_and(|moment| moment > *left)
     {
-        let why = format!(
-            "users left that group at {left}, so its later backups lack their writes. To fix: \
-             restore from the group that has replaced it, or choose that time or earlier"
+        let why = Message::with_remedy(
+            format!("users left that group at {left}, so its later backups lack their writes"),
+            "restore from the group that has replaced it, or choose that time or earlier",
         );
         return Ok(Err(missing(own, why)));
     }
@@ -83,9 +83,9 @@ pub(super) async fn find_chain(
     let earlier = match listed {
         // The key may lack the right to read another group's folder.
         Err(error) if !error.is_transient => {
-            return Ok(Err(format!(
-                "{why}. The backups of earlier versions cannot be read: {error}"
-            )));
+            return Ok(Err(
+                why.and(error.during("the backups of earlier versions cannot be read").message)
+            ));
         }
         listed => listed?,
     };

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     model::{
         DatabaseName, GroupName,
-        backup::{BackupFault, Obstacle, PodOrder, PodTask, Source, Store},
+        backup::{BackupFault, PodOrder, PodTask, Problem, Source, Store},
         line::Owner,
     },
     sql::backup::printed,
@@ -24,7 +24,7 @@ pub async fn restore_script(
     owner: Owner,
     databases: &BTreeMap<DatabaseName, Source>,
     world: World,
-) -> Result<String, Obstacle> {
+) -> Result<String, Problem> {
     // This job specification only gives access to the store: it has no instances, and its task is
     // never run.
     let order = PodOrder {
@@ -41,7 +41,7 @@ pub async fn restore_script(
         predecessor: None,
     };
     let pod = BackupPod::new(order, world);
-    script(&pod, databases).await.map_err(|error| error.obstacle(BackupFault::RestoreFailed))
+    script(&pod, databases).await.map_err(|error| error.problem(BackupFault::RestoreFailed))
 }
 
 async fn script(

@@ -1,14 +1,9 @@
-//! Restores one database's restore chain WITH NORECOVERY.
-//!
-//! [`Replay::preflight`] first checks certificates, version and size, before anything is written.
-//! [`Replay::run`] then restores the full backup, the differential backup if there is one, and the
-//! log backups in LSN order. Log backups that may contain the point in time get STOPAT. Before the
-//! full backup is restored, the database gets a row in `master.dbo.quorate_backup`: only a copy
-//! with such a row is ever resumed or dropped. The database stays RESTORING, so that `restore.rs`
-//! can recover all databases together.
+//! One database of a restore Job, with the backups that lead to its point in time: the full backup,
+//! the differential backup if there is one, and the log backups in LSN order. Log backups that may
+//! contain the point in time get STOPAT.
 
 use super::{
-    apply::{self, Destination},
+    copy::{MissingBackup, ROLLED_BEYOND, RestoreWatcher, RestoredCopy},
     error::BackupError,
     keys,
     pod::BackupPod,
@@ -20,13 +15,12 @@ use crate::{
         receipt::{Header, plain, short},
     },
     model::{
-        DatabaseName, GroupName, Lsn,
+        DatabaseName, GroupName, Lsn, Message,
         backup::{
             BackupFault, BackupKind, BackupReport, PodTask, Source, SqlAddress, size_in_words,
         },
     },
     sql::backup::{
-        apply::RestoreSession as _,
         printed::{PrintedBackup, PrintedDatabase},
         reports,
         restore::{self, RestoreStatement, Site},
@@ -36,12 +30,6 @@ use crate::{
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
-
-/// SQL Server's errors for a log backup that begins after the database's redo point, or after the
-/// STOPAT time.
-const TOO_LATE: &[i32] = &[4305, ROLLED_BEYOND, 4338];
-/// SQL Server's error when the restored log already has a commit later than the STOPAT time.
-const ROLLED_BEYOND: i32 = 4335;
 
 /// A restore chain, and where its backups are.
 pub(super) struct RestoreChain {
@@ -164,13 +152,7 @@ impl<'a> Replay<'a> {
 
     fn title(&self, step: &RestoreStep) -> String {
         let files = &step.receipt.files;
-        format!(
-            "{} from the {} backup {}/{}",
-            self.name,
-            files.kind,
-            self.folder_of(step),
-            files.stem
-        )
+        format!("the {} backup {}/{}", files.kind, self.folder_of(step), files.stem)
     }
 
     async fn read_manifest(&self, step: &RestoreStep) -> Result<Vec<u8>, BackupError> {
@@ -211,18 +193,21 @@ impl<'a> Replay<'a> {
         Ok(broker == Some(true))
     }
 
-    fn destination<'b>(&'b self, at: &'b SqlAddress, site: &'b Site) -> Destination<'b> {
+    fn copy<'b>(&'b self, at: &'b SqlAddress, site: &'b Site) -> RestoredCopy<'b> {
         // The file names include the point in time, so that they do not collide with the files of
         // an earlier restore whose database was renamed since.
         let stem = format!("{}-{}", plain(&self.name), self.plan.moment.as_second());
-        Destination { pod: self.pod, at, site, stem, lane: "restore", progress: &drop }
+        RestoredCopy { pod: self.pod, at, site, name: &self.name, stem, lane: "restore" }
     }
 
     /// The lowest major version of SQL Server that can restore these backups, and the thumbprints
     /// of the certificates needed to restore them.
     async fn requirements(&self) -> Result<(u32, BTreeSet<String>), BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(Default::default()) };
-        let header = self.header(last).await.map_err(|it| it.during(self.title(last)))?;
+        let header = self
+            .header(last)
+            .await
+            .map_err(|error| self.of_database(error.during(self.title(last))))?;
         let mut certificates = BTreeSet::from_iter(header.certificates);
         for data in self.plan.steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log)
         {
@@ -238,12 +223,27 @@ impl<'a> Replay<'a> {
     /// need. Returns the bytes that the database will take on the data volume.
     pub async fn preflight(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
         let Some(last) = self.plan.steps.last() else { return Ok(0) };
-        let during = |error: BackupError| error.during(self.title(last));
         let (major, certificates) = self.requirements().await?;
-        keys::require(self.pod, at, &Vec::from_iter(certificates)).await.map_err(during)?;
-        apply::check_version(site, &self.name, major)?;
-        let files = self.destination(at, site).files(&mut self.statement(last)).await;
-        Ok(files.map_err(during)?.iter().map(|file| file.bytes).sum())
+        let check = async {
+            let keys = keys::require(self.pod, at, &Vec::from_iter(certificates)).await;
+            keys.map_err(|error| error.during(self.title(last)))?;
+            self.copy(at, site).check(major, Some(self.missing(last).await?)).await
+        };
+        check.await.map_err(|error| match error.cause {
+            Some(BackupFault::VersionTooOld) => error,
+            _ => self.of_database(error),
+        })
+    }
+
+    /// Names the database in an error that names a backup.
+    fn of_database(&self, error: BackupError) -> BackupError {
+        BackupError { message: error.message.prefixed(format!("{} from ", self.name)), ..error }
+    }
+
+    async fn missing(&self, step: &RestoreStep) -> Result<MissingBackup<'_>, BackupError> {
+        let title = self.title(step);
+        let stop = self.stop(step).await.map_err(|error| error.during(&title))?;
+        Ok(MissingBackup { statement: RestoreStatement { stop, ..self.statement(step) }, title })
     }
 
     /// The restore chain in the form that the printed T-SQL script needs.
@@ -297,10 +297,13 @@ impl<'a> Replay<'a> {
         if !has_changed || matches!(self.pod.order.task, PodTask::Drill { .. }) {
             return Ok(());
         }
-        let message = format!(
-            "the local time of the primary was shifted between {:.0} and {:.0}, as for summer \
-             time. To fix: restore {} to a point in time before or after that",
-            before.receipt.began, step.receipt.ended, self.name
+        let message = Message::with_remedy(
+            format!(
+                "the local time of the primary was shifted between {:.0} and {:.0}, as for summer \
+                 time",
+                before.receipt.began, step.receipt.ended
+            ),
+            format!("restore {} to a point in time before or after that", self.name),
         );
         Err(BackupError::new(BackupFault::RestoreFailed, message))
     }
@@ -321,51 +324,52 @@ impl<'a> Replay<'a> {
         self.plan.steps.iter().take_while(|step| Some(step.receipt.last) <= redo).count()
     }
 
+    /// Restores all backups but the first `done`.
     pub async fn run(&self, at: &SqlAddress, site: &Site, done: usize) -> Result<(), BackupError> {
-        let steps = &self.plan.steps;
-        let data = steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log).count();
-        let mut may_have_stopped = false;
-        for (index, step) in steps.iter().enumerate().skip(done) {
-            let progress = |percent: f64| match index.checked_sub(data) {
-                None => self.set_progress(format!(
-                    "{percent:.0} % of {}",
-                    size_in_words(step.receipt.bytes)
-                )),
-                Some(log) => {
-                    self.set_progress(format!("log {} of {}", log + 1, steps.len() - data))
-                }
-            };
-            progress(0.0);
-            if index <= data {
-                self.pod.execute(at, &self.report_batch()).await?;
-            }
-            self.pod.log(format!("restoring {}", self.title(step)));
-            match self.apply(at, site, step, &progress).await {
-                // The requested point in time was already reached in the previous log backup, so
-                // SQL Server rejects this one as too recent. The restore is complete.
-                Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
-                Err(error) if error.is(&[ROLLED_BEYOND]) => {
-                    let message = format!("{}: a primary's clock was ahead", error.message);
-                    let remedy = Some("choose an earlier or later point in time, or none".into());
-                    return Err(BackupError { message, remedy, ..error }.during(self.title(step)));
-                }
-                applied => applied.map_err(|error| error.during(self.title(step)))?,
-            }
-            may_have_stopped = step.stops;
+        let mut backups = Vec::new();
+        for step in self.plan.steps.iter().skip(done) {
+            backups.push(self.missing(step).await.map_err(|error| self.of_database(error))?);
         }
+        let watcher = ReplayWatcher { replay: self, at, done };
+        self.copy(at, site).catch_up(backups, &watcher).await.map_err(|(_, mut error)| {
+            if error.is(&[ROLLED_BEYOND]) {
+                let cause = format!("{}: a primary's clock was ahead", error.message.cause());
+                error.message = Message::with_remedy(
+                    cause,
+                    "choose an earlier or later point in time, or none",
+                );
+            }
+            self.of_database(error)
+        })?;
         self.set_progress("waiting for recovery");
         Ok(())
     }
 
-    async fn apply(
-        &self,
-        at: &SqlAddress,
-        site: &Site,
-        step: &RestoreStep,
-        progress: &(dyn Fn(f64) + Sync),
-    ) -> Result<(), BackupError> {
-        let stop = self.stop(step).await?;
-        let to = Destination { progress, ..self.destination(at, site) };
-        to.apply(RestoreStatement { stop, ..self.statement(step) }).await
+    fn data_backups(&self) -> usize {
+        self.plan.steps.iter().take_while(|step| step.receipt.files.kind != BackupKind::Log).count()
+    }
+}
+
+struct ReplayWatcher<'a> {
+    replay: &'a Replay<'a>,
+    at: &'a SqlAddress,
+    done: usize,
+}
+
+impl RestoreWatcher for ReplayWatcher<'_> {
+    async fn mark(&self, index: usize) -> Result<(), BackupError> {
+        if self.done + index <= self.replay.data_backups() {
+            self.replay.pod.execute(self.at, &self.replay.report_batch()).await?;
+        }
+        Ok(())
+    }
+
+    fn progress(&self, index: usize, percent: f64) {
+        let (steps, data) = (&self.replay.plan.steps, self.replay.data_backups());
+        let bytes = steps.get(self.done + index).map_or(0, |step| step.receipt.bytes);
+        self.replay.set_progress(match (self.done + index).checked_sub(data) {
+            None => format!("{percent:.0} % of {}", size_in_words(bytes)),
+            Some(log) => format!("log {} of {}", log + 1, steps.len() - data),
+        });
     }
 }

@@ -11,8 +11,9 @@
 //! rows and the redo LSNs from the instance, and resumes from there.
 
 use super::{
-    all_replicas, apply,
+    all_replicas,
     backups::Backups,
+    copy,
     error::BackupError,
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT, supported},
     predecessors,
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     decide::backup::{chain::second, lines::History},
     model::{
-        DatabaseName, GroupName,
+        DatabaseName, GroupName, Message,
         backup::{
             BackupFault, BackupReport, JobOutcome, JobResult, REPORT_INTERVAL, RESTORED, Restore,
             Source, SqlAddress, WAITS,
@@ -30,7 +31,6 @@ use crate::{
     },
     sql::{
         backup::{
-            reports,
             restore::{self, Site},
             url,
         },
@@ -63,7 +63,7 @@ pub(super) struct RestoreWork<'a> {
     replays: Vec<Replay<'a>>,
     /// The databases without a restore chain, each with the reason. A missing chain is no error for
     /// a database that is already in the group.
-    without_chain: Vec<(DatabaseName, String)>,
+    without_chain: Vec<(DatabaseName, Message)>,
 }
 
 /// If a restore on a follower twin took this long, the Job repeats it with any newer log backups. A
@@ -72,7 +72,7 @@ const EXTRA_ROUND_THRESHOLD: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
     let ended = rounds(pod, order).await;
-    apply::with_dropped(pod, ended)
+    copy::with_dropped(pod, ended)
 }
 
 async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
@@ -109,10 +109,13 @@ async fn round(
         let Some(left) = owner.and_then(|owner| backups.lines.left(&owner.namespace)) else {
             return Ok(JobOutcome::NothingToRestore);
         };
-        let message = format!(
-            "an upgrade moved the users of {} to another group at {left}, and its backups are \
-             gone. To fix: delete this group; to begin empty, apply it without spec.restoreFrom",
-            order.group
+        let message = Message::with_remedy(
+            format!(
+                "an upgrade moved the users of {} to another group at {left}, and its backups are \
+                 gone",
+                order.group
+            ),
+            "delete this group; to begin empty, apply it without spec.restoreFrom",
         );
         return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
@@ -260,7 +263,7 @@ impl<'a> RestoreWork<'a> {
         let all = async {
             self.pod.execute(at, TABLE).await?;
             for replay in &self.replays {
-                apply::discard(
+                copy::discard(
                     self.pod,
                     at,
                     &replay.name,
@@ -279,15 +282,13 @@ impl<'a> RestoreWork<'a> {
     /// the instance is still the primary.
     pub async fn restore_on(&self, at: &SqlAddress, in_group: bool) -> Result<(), BackupError> {
         let pod = self.pod;
-        pod.execute(at, TABLE).await?;
-        let site = pod.query(at, restore::SITE, restore::read_site).await?;
-        let rows = pod.query(at, reports::ALL, reports::read).await?;
+        let (site, rows) = copy::read(pod, at).await?;
         let state =
             |name: &DatabaseName| site.databases.get(name).map(|present| present.state.as_str());
         let has_joined =
             |name: &DatabaseName| site.databases.get(name).is_some_and(|present| present.in_group);
         if let Some((_, why)) = self.without_chain.iter().find(|(name, _)| !has_joined(name)) {
-            return Err(BackupError::new(BackupFault::BackupMissing, why));
+            return Err(BackupError::new(BackupFault::BackupMissing, why.clone()));
         }
         let mut unfinished = Vec::new();
         let mut restored = Vec::new();
@@ -318,11 +319,13 @@ impl<'a> RestoreWork<'a> {
                     return Err(BackupError::transient(format!("{name} is recovering")));
                 }
                 (Some(state), _) => {
-                    let remedy = "this restore did not create it. To fix: drop it, or restore \
-                                  under another name";
-                    let message = format!(
-                        "{} already has a database {name} ({state}), and {remedy}",
-                        at.host
+                    let message = Message::with_remedy(
+                        format!(
+                            "{} already has a database {name} ({state}), and this restore did not \
+                             create it",
+                            at.host
+                        ),
+                        "drop it, or restore under another name",
                     );
                     return Err(BackupError::new(BackupFault::RestoreFailed, message));
                 }
@@ -355,10 +358,9 @@ impl<'a> RestoreWork<'a> {
         }
         let mut needed = 0;
         for (replay, _) in unfinished {
-            let bytes = replay.preflight(at, site).await?;
-            needed += if site.databases.contains_key(&replay.name) { 0 } else { bytes };
+            needed += replay.preflight(at, site).await?;
         }
-        apply::check_free_space(at, site, needed)
+        copy::check_free_space(at, site, needed)
     }
 
     /// Restores the backups of all databases, and only then recovers the databases. `unfinished`
@@ -377,7 +379,7 @@ impl<'a> RestoreWork<'a> {
             // A copy that cannot be resumed is dropped before the new restore writes its progress
             // report. Otherwise a restarted Job could mistake the old copy for the new one.
             if *done == 0 && !replay.is_log_only && site.databases.contains_key(&replay.name) {
-                apply::discard(self.pod, at, &replay.name, "this restore needs other backups")
+                copy::discard(self.pod, at, &replay.name, "this restore needs other backups")
                     .await?;
             }
         }
@@ -452,7 +454,7 @@ impl<'a> RestoreWork<'a> {
                     && !error.is_transient
                     && error.cause.is_none() =>
             {
-                apply::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
+                copy::discard(self.pod, at, &replay.name, "SQL Server refused to resume it")
                     .await?;
                 // Log backups alone cannot re-create the dropped database, so in that case this Job
                 // fails. The next Job starts from a full backup.

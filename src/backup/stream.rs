@@ -277,7 +277,7 @@ impl BackupLoop<'_> {
             report.warnings.extend(of_predecessors.failure.take());
             report.warnings.extend(expiry.take());
             for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
-                self.pod.log(&new.message);
+                self.pod.log(new.message.to_string());
             }
             if all || report != running.report {
                 batch.push(reports::write(name, &BackupReport::Protection(report.clone())));

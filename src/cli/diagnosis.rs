@@ -54,11 +54,12 @@ impl OperatorState {
     }
 }
 
-/// The diagnosis of a group. An older Quorate has written only conditions.
+/// The diagnosis of a group. The status of an unreadable object has only conditions.
 pub fn of(group: &AvailabilityGroup) -> Diagnosis {
     let Some(status) = &group.status else { return Diagnosis::default() };
     status.diagnosis.clone().unwrap_or_else(|| {
-        trouble(status).map(|it| Diagnosis::of_message(&it.message)).unwrap_or_default()
+        let causes = trouble(status).map(|unready| unready.message.clone()).into_iter().collect();
+        Diagnosis { causes, ..Diagnosis::default() }
     })
 }
 

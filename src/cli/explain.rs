@@ -115,7 +115,7 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
             (ready.reason, ready.message)
         }
         _ if !plan.reason.is_idle() => (plan.reason, plan.message.clone()),
-        (Some(error), _) => (decide::Reason::InvalidSpec, error.clone()),
+        (Some(error), _) => (decide::Reason::InvalidSpec, error.into()),
         (None, Some(ready)) if ready.reason != plan.reason => (ready.reason, ready.message),
         (None, _) => (plan.reason, plan.message.clone()),
     };
@@ -138,7 +138,7 @@ fn import_steps(import: &ImportObservation) -> Vec<String> {
             let what = match next(import, name, copy).sets {
                 Ok(sets) => list(sets.iter().map(BackupSet::title))
                     .map_or_else(|| "nothing to restore".into(), |sets| format!("restore {sets}")),
-                Err(problem) => problem.message,
+                Err(problem) => problem.message.to_string(),
             };
             lines.push(format!("{name} on {replica}: {what}"));
         }
@@ -164,11 +164,11 @@ fn decision<S, R: Display>(
     [cause, does, person]: [&str; 3],
     in_words: fn(&S) -> String,
 ) -> String {
-    let message = if plan.message.is_empty() { "no problems" } else { &plan.message };
+    let message = if plan.message.is_empty() { &"no problems".into() } else { &plan.message };
     let mut out = format!("\n{}", wrapped("", &format!("{}: {message}", plan.reason)));
     out.extend([wrapped("  Cause: ", cause), wrapped("  Quorate: ", does)]);
     // The general advice may contradict that of the message.
-    if !message.contains(crate::model::diagnosis::TO_FIX) {
+    if message.remedies().next().is_none() {
         out += &wrapped("  You: ", person);
     }
     if plan.is_empty() {

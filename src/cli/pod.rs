@@ -7,8 +7,11 @@ use super::{
 };
 use crate::{
     backup::{self, BackupMetrics, World},
-    model::backup::{
-        BackupFault, JobOutcome, METRICS_PORT, ORDER, PodOrder, PodTask, Problem, size_in_words,
+    model::{
+        Message,
+        backup::{
+            BackupFault, JobOutcome, METRICS_PORT, ORDER, PodOrder, PodTask, Problem, size_in_words,
+        },
     },
     sql::Tcp,
     telemetry::http::serve_metrics,
@@ -111,7 +114,13 @@ fn json(mut outcome: JobOutcome) -> String {
             JobOutcome::Failed(Problem { message, .. })
                 if text.len() > MAX_TERMINATION_MESSAGE_BYTES / 2 =>
             {
-                message.truncate(message.floor_char_boundary(message.len() * 9 / 10));
+                // Only the first problem is kept, and the longer one of its parts gets shorter.
+                let mut parts = [message.cause(), message.remedy().unwrap_or_default()];
+                if let Some(longer) = parts.iter_mut().max_by_key(|part| part.len()) {
+                    *longer = longer.split_at(longer.floor_char_boundary(longer.len() * 9 / 10)).0;
+                }
+                let [cause, remedy] = parts;
+                *message = Message::new(cause, message.remedy().and(Some(remedy)));
             }
             _ => return text,
         }

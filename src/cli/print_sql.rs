@@ -9,10 +9,8 @@ use crate::{
     api::{self, AvailabilityGroup},
     backup::{self, BackupMetrics, World},
     model::{
-        DatabaseName, GroupName,
-        backup::{
-            BackupFault, Obstacle, STORE_AUTHORITIES, STORE_FOLDER, Source, Store, with_remedy,
-        },
+        DatabaseName, GroupName, Message,
+        backup::{BackupFault, Problem, STORE_AUTHORITIES, STORE_FOLDER, Source, Store},
         line::Owner,
     },
     sql::{Dial, Tcp},
@@ -135,7 +133,7 @@ pub async fn script(
         Owner { namespace: namespace.into(), uid: group.metadata.uid.clone().unwrap_or_default() };
     let name = GroupName::new(name).map_err(|error| format!("{name}: {error}"))?;
     let answer = backup::restore_script(store.clone(), name, owner, &databases, world).await;
-    answer.map_err(|obstacle| in_own_words(&obstacle, &store, from))
+    answer.map_err(|problem| in_own_words(&problem, &store, from))
 }
 
 /// A file may have other objects, too, also in a list.
@@ -207,7 +205,7 @@ fn sources(
 }
 
 /// The remedies for an object store are written for a pod, which has its keys from a Secret.
-fn in_own_words(obstacle: &Obstacle, store: &Store, from: &PrintArguments) -> String {
+fn in_own_words(problem: &Problem, store: &Store, from: &PrintArguments) -> String {
     let keys = match &from.keys {
         Some(folder) => format!("folder {}", folder.display()),
         None => format!("Secret {}", store.secret),
@@ -215,7 +213,7 @@ fn in_own_words(obstacle: &Obstacle, store: &Store, from: &PrintArguments) -> St
     let elsewhere = format!(
         "run this in the backup pod with `--file - --keys {STORE_FOLDER}` (docs/guides/backup.md)"
     );
-    let remedy = match obstacle.cause {
+    let remedy = match problem.cause {
         BackupFault::StoreUnreachable => {
             Some(format!("if only the cluster reaches it, {elsewhere}"))
         }
@@ -226,7 +224,7 @@ fn in_own_words(obstacle: &Obstacle, store: &Store, from: &PrintArguments) -> St
         BackupFault::StoreNotTrusted => {
             Some(format!("add the CA of {} to {keys} as ca.crt", store.endpoint))
         }
-        _ => obstacle.remedy.clone(),
+        _ => problem.message.remedy().map(String::from),
     };
-    with_remedy(&obstacle.fact, remedy.as_deref())
+    Message::new(problem.message.cause(), remedy).to_string()
 }

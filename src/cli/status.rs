@@ -216,7 +216,7 @@ fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timesta
     let mut out = in_progress(status, now);
     let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
     if let Some(unready) = condition(status, ConditionType::FailoverReady).filter(|it| !is_true(it))
-        && !diagnosis.names(&unready.message)
+        && trouble(status).is_none_or(|trouble| trouble.reason != unready.reason)
     {
         line("No failover", &unready.message);
     }
@@ -292,12 +292,10 @@ fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timesta
 /// The warnings that the diagnosis does not speak of.
 pub(super) fn other_warnings<'a>(
     status: &'a AvailabilityGroupStatus,
-    diagnosis: &Diagnosis,
+    diagnosis: &'a Diagnosis,
 ) -> impl Iterator<Item = &'a Warning> {
-    status.warnings.iter().filter(|warning| {
-        let causes = Diagnosis::of_message(&warning.message).causes;
-        !causes.iter().all(|cause| diagnosis.names(cause))
-    })
+    let is_named = |cause| diagnosis.causes.contains(cause);
+    status.warnings.iter().filter(move |warning| !warning.causes().iter().all(is_named))
 }
 
 /// Whether the group is ready, and why not.
@@ -360,7 +358,8 @@ fn silent_replicas(
     diagnosis: &Diagnosis,
     now: Timestamp,
 ) -> String {
-    let unnamed = status.replicas.iter().filter(|replica| !diagnosis.names(&replica.name));
+    let unnamed =
+        status.replicas.iter().filter(|replica| !diagnosis.subjects.contains(&replica.name));
     let line = |replica: &ReplicaStatus| {
         Some(wrapped("  ", &format!("{}: {}", replica.name, missing(replica, now)?)))
     };

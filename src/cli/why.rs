@@ -66,14 +66,16 @@ fn other_problems(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis) -> St
     ];
     let unmet = parts.into_iter().chain(OBJECTS).filter_map(|(kind, name)| {
         let unmet = condition(status, kind).filter(|it| !is_true(it))?;
-        Some((format!("{name}, {}", unmet.reason), &unmet.message))
+        let causes = diagnosis.other_causes.get(&unmet.type_).map(Vec::as_slice);
+        Some((format!("{name}, {}", unmet.reason), &unmet.message, causes))
     });
-    let warnings = other_warnings(status, diagnosis)
-        .map(|warning| (format!("Warning {}", warning.reason), &warning.message));
-    let paragraph = |(head, message): (String, &String)| {
-        let mut problem = Diagnosis::of_message(message);
-        problem.remedy.take_if(|_| diagnosis.remedy.is_some());
-        wrapped("", &format!("{head}: {problem}"))
+    let warnings = other_warnings(status, diagnosis).map(|warning| {
+        (format!("Warning {}", warning.reason), &warning.message, Some(warning.causes()))
+    });
+    let paragraph = |(head, message, causes): (String, &String, Option<&[String]>)| {
+        let causes = causes.filter(|_| diagnosis.remedy.is_some());
+        let text = causes.map_or_else(|| message.clone(), |causes| causes.join("; "));
+        wrapped("", &format!("{head}: {text}"))
     };
     unmet.chain(warnings).map(paragraph).collect()
 }

@@ -380,6 +380,7 @@ impl From<Result<(), k8s::Error>> for Ended {
             Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
             Err(
                 k8s::Error::Refused(_)
+                | k8s::Error::CannotSign(_)
                 | k8s::Error::NameTaken(_)
                 | k8s::Error::OwnedBy(..)
                 | k8s::Error::StorageChanged(_),

@@ -1,5 +1,7 @@
 //! Errors of the API server, sorted by what the caller may do next.
 
+use crate::model::Message;
+
 /// Why a call to the API server failed. The variant says what the caller may do, and the text names
 /// the object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +30,10 @@ pub enum Error {
     OwnedBy(String, String),
     /// The claims were made for another spec.
     #[error("{0}")]
-    StorageChanged(String),
+    StorageChanged(Message),
+    /// The CA of production may not sign the certificate of its stage.
+    #[error("{0}")]
+    CannotSign(Message),
     /// The answer of the API server cannot be read.
     #[error("{0}")]
     Unreadable(String),
@@ -38,6 +43,13 @@ pub enum Error {
 }
 
 impl Error {
+    pub fn message(&self) -> Message {
+        match self {
+            Self::StorageChanged(message) | Self::CannotSign(message) => message.clone(),
+            _ => self.to_string().into(),
+        }
+    }
+
     pub fn retry(error: impl ToString) -> Self {
         Self::Retry(error.to_string())
     }

@@ -169,7 +169,6 @@ mod tests {
             "quorate_steps_total{step=\"Route\",outcome=\"done\"} 1",
             "quorate_probe_seconds_count{answer=\"silent\"} 1",
             "quorate_failover_part_seconds_count{part=\"Promoted\"} 1",
-            "quorate_look_seconds_count{answer=\"silent\"} 1",
             "quorate_leader 1",
             "quorate_queries_total 1",
         ] {

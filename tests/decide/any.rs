@@ -314,9 +314,10 @@ fn elects(step: &Step) -> bool {
 /// Checks the rules of the protocol that a single plan can break.
 fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String> {
     let fail = |why: &str| Err(format!("{why}: {plan:#?}"));
-    if observation.group.paused
-        && plan.steps().any(|step| !matches!(step, Step::UpdateFailoverStatus { .. }))
-    {
+    let only_reports = |step: &Step| {
+        matches!(step, Step::UpdateFailoverStatus { .. } | Step::NoteOnlyCopies { .. })
+    };
+    if observation.group.paused && !plan.steps().all(only_reports) {
         return fail("a paused group is touched");
     }
     let is_blocked = plan.reason.severity() == Severity::Blocked && observation.record.is_some();

@@ -67,7 +67,7 @@ fn the_wait_for_a_replica_names_the_trouble_of_its_pod() {
         let mut observation = world.observe();
         observation.replicas.get_mut(&name(C)).unwrap().pod.error = Some("Unschedulable".into());
         let message = decide(&observation).message;
-        assert!(message.contains(&format!("{C} (Unschedulable)")), "{message}");
+        assert!(message.to_string().contains(&format!("{C} (Unschedulable)")), "{message}");
     }
 }
 

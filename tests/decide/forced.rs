@@ -117,7 +117,7 @@ fn whoever_may_have_joined_the_forced_primary_unseen_has_to_answer_before_anothe
     assert!(world.primaries().is_empty(), "{:?}", world.primaries());
     let plan = world.pass();
     assert!(
-        plan.message.starts_with("1 of 2 sequence numbers seen (orders-2 at"),
+        plan.message.to_string().starts_with("1 of 2 sequence numbers seen (orders-2 at"),
         "{}",
         plan.message
     );

@@ -94,7 +94,7 @@ fn two_voters_wait_while_one_follows_a_primary_that_has_outlived_its_pod() {
     world.abandon(&name(A));
     world.replace_pod(&name(A), Volume::Same);
     for _ in 0..10 {
-        assert!(world.pass().message.contains("To fix: end that process"));
+        assert!(world.pass().message.to_string().contains("To fix: end that process"));
     }
     world.end_orphans();
     world.healthy();
@@ -157,7 +157,9 @@ fn a_group_is_not_ready_while_a_restored_replica_does_not_vote() {
         assert!(plan.reason != Reason::Healthy && messages.len() < 30, "{plan:?}");
         messages.push(plan.message);
     }
-    assert!(messages.last().unwrap().contains("orders-1 has a replaced or restored volume"));
+    assert!(
+        messages.last().unwrap().to_string().contains("orders-1 has a replaced or restored volume")
+    );
     world.healthy();
 }
 
@@ -188,7 +190,8 @@ fn volumes_of_another_group_are_a_restore_only_if_none_of_the_own_is_left() {
         world.group.managed.reinstate = None;
         let plan = with_facts(&mut world, exchange);
         assert_eq!(plan.reason.as_str() == "LaterCommits", starts, "{foreign:?}");
-        world.group.managed.reinstate = plan.message.rsplit(' ').next().unwrap().parse().ok();
+        world.group.managed.reinstate =
+            plan.message.to_string().rsplit(' ').next().unwrap().parse().ok();
         assert_eq!(starts_as_restored(&mut world, exchange), starts, "{foreign:?}");
     }
 }
@@ -239,7 +242,7 @@ fn a_replica_that_cannot_be_told_from_restored_ones_is_the_only_candidate() {
         }
         let plan = decide(&observation);
         assert_eq!(plan.reason, Reason::VolumesRestored, "{kept}");
-        assert!(plan.message.contains(&format!("only {kept} can")), "{}", plan.message);
+        assert!(plan.message.to_string().contains(&format!("only {kept} can")), "{}", plan.message);
         world.carry_out(&plan, world.version, |_| Fate::Lands);
         world.healthy();
         assert_eq!(world.record.as_ref().unwrap().primary(), &name(kept));
@@ -261,7 +264,7 @@ fn a_change_of_the_configuration_outdates_earlier_snapshots_at_once() {
     world.replace_pod(&name(B), Volume::Reverted(&snapshot));
     world.restart(C);
     (0..30).for_each(|_| drop(world.pass()));
-    assert!(world.pass().message.contains("orders-1 (its volume is older"));
+    assert!(world.pass().message.to_string().contains("orders-1 (its volume is older"));
 }
 
 #[test]
@@ -303,7 +306,10 @@ fn one_of_two_replicas_restores_a_lost_record_only_by_force() {
     world.record = None;
     world.wait(Duration::from_secs(200));
     let plan = world.pass();
-    assert!(world.record.is_none() && plan.message.contains("spec.expectedEpoch 1"), "{plan:?}");
+    assert!(
+        world.record.is_none() && plan.message.to_string().contains("spec.expectedEpoch 1"),
+        "{plan:?}"
+    );
     world.kill(A);
     world.acknowledged.clear();
     let forced = Request { forced: true, expected_epoch: Some(1), ..Request::default() };
@@ -486,7 +492,11 @@ fn a_restarted_secondary_is_not_promoted_on_its_own_word_while_a_voter_is_silent
     world.replace_pod(&name(B), Volume::Reverted(&snapshot));
     world.restart(C);
     (0..30).for_each(|_| drop(world.pass()));
-    assert!(world.pass().message.contains("may be a snapshot"), "{}", world.pass().message);
+    assert!(
+        world.pass().message.to_string().contains("may be a snapshot"),
+        "{}",
+        world.pass().message
+    );
     world.restart(A);
     world.healthy();
 }
@@ -518,7 +528,8 @@ fn a_missing_record_is_not_taken_from_volumes_of_two_groups() {
     }
     let plan = decide(&observation);
     assert!(
-        plan.message.contains("group_id earlier") && plan.message.contains("group_id own"),
+        plan.message.to_string().contains("group_id earlier")
+            && plan.message.to_string().contains("group_id own"),
         "{plan:?}"
     );
     assert!(!plan.steps().any(|step| matches!(step, Step::Record(_))));

@@ -93,7 +93,7 @@ fn without_a_maximum_a_claim_follows_the_spec_and_never_shrinks() {
         assert_eq!(reasons(&observation).contains(&Reason::VolumePending), is_pending, "{case}");
         let failure = growth::shortfall(&observation).filter(|it| it.timeout.is_zero());
         assert_eq!(
-            failure.is_some_and(|it| it.message.ends_with("is used up")),
+            failure.is_some_and(|it| it.message.to_string().ends_with("is used up")),
             is_pending,
             "{case}"
         );
@@ -139,7 +139,8 @@ fn a_large_log_is_reported_with_what_it_waits_for() {
         });
         match (growth::warnings(&observation).as_slice(), cause) {
             ([], None) => {}
-            ([(Reason::LogNotTruncated, message)], Some(cause)) if message.contains(cause) => {}
+            ([(Reason::LogNotTruncated, message)], Some(cause))
+                if message.to_string().contains(cause) => {}
             other => panic!("{waits_for} {minutes}: {other:?}"),
         }
     }

@@ -93,8 +93,8 @@ fn the_status_says_once_that_a_hung_primary_is_restarted() {
     replica(&mut observation, 2).probe = Probe::silent("down");
     assert!(decide(&observation).steps().any(|step| *step == Step::DeletePod(name("orders-0"))));
     let message = condition(&observation, ConditionType::Available).unwrap().message;
-    assert_eq!(message.matches("its pod is restarted").count(), 1, "{message}");
-    assert!(!message.contains("To fix"), "{message}");
+    assert_eq!(message.to_string().matches("its pod is restarted").count(), 1, "{message}");
+    assert!(!message.to_string().contains("To fix"), "{message}");
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn a_primary_that_stays_says_why() {
         obstacle(&mut observation);
         let available = condition(&observation, ConditionType::Available).unwrap();
         assert!(
-            recorded(&observation).is_none() && available.message.contains(words),
+            recorded(&observation).is_none() && available.message.to_string().contains(words),
             "{words}: {available:?}"
         );
     }

@@ -7,6 +7,7 @@ mod backup;
 mod bring_up;
 mod clones;
 mod counterexamples;
+mod diagnosis;
 mod effort;
 mod events;
 mod explore;
@@ -82,7 +83,9 @@ fn a_new_instance_that_runs_and_never_answers_is_told_with_where_to_look() {
     let mut world = World::new(group(3, false));
     world.instance("orders-2").unreachable = true;
     let sentence = "waiting for orders-2 (running, but port 1433 is unreachable: ";
-    world.until("told", Duration::from_secs(200), |_, plan| plan.message.starts_with(sentence));
+    world.until("told", Duration::from_secs(200), |_, plan| {
+        plan.message.to_string().starts_with(sentence)
+    });
 }
 
 #[test]
@@ -118,11 +121,11 @@ fn two_lost_replicas_block_and_say_who_is_missing() {
     }
     assert_eq!(last.reason, Reason::TooFewAnswers);
     assert!(
-        last.message.starts_with("1 of 2 sequence numbers seen (orders-1 at "),
+        last.message.to_string().starts_with("1 of 2 sequence numbers seen (orders-1 at "),
         "{}",
         last.message
     );
-    assert!(last.message.contains("orders-2 (unreachable since "), "{}", last.message);
+    assert!(last.message.to_string().contains("orders-2 (unreachable since "), "{}", last.message);
     assert!(world.primaries().is_empty());
 }
 

@@ -65,7 +65,7 @@ fn an_overtaken_candidate_that_got_no_failover_is_not_called_refused() {
     assert_eq!(world.recorded(), B);
     raise_number(&mut world, C);
     let plan = late_pass(&mut world);
-    assert!(plan.message.contains("another voter has a higher number"), "{plan:?}");
+    assert!(plan.message.to_string().contains("another voter has a higher number"), "{plan:?}");
     assert!(world.record.unwrap().refused.is_empty());
 }
 

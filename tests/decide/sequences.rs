@@ -149,7 +149,8 @@ impl Run {
         let world = &mut self.world;
         self.has_order &= plan.reason != Reason::Healthy;
         if plan.reason.as_str() == "LaterCommits" {
-            world.group.managed.reinstate = plan.message.rsplit(' ').next().unwrap().parse().ok();
+            world.group.managed.reinstate =
+                plan.message.to_string().rsplit(' ').next().unwrap().parse().ok();
             self.has_order = true;
         }
         if plan.reason != Reason::VolumesRestored {

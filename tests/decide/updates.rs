@@ -451,7 +451,7 @@ fn a_pod_that_does_not_come_back_stops_the_update_after_its_time_and_is_named() 
         (replica.pod.running, replica.pod.restarts) = (running, restarts % 99);
         let plan = decide::decide(&observation);
         assert_eq!(plan.reason.as_str(), wanted, "{what}: {}", plan.message);
-        assert!(plan.message.contains("orders-2"), "{what}: {}", plan.message);
+        assert!(plan.message.to_string().contains("orders-2"), "{what}: {}", plan.message);
         let stalled = report::report(&observation, &plan)
             .conditions
             .iter()
@@ -484,20 +484,20 @@ fn people_who_restart_the_pods_say_first_that_the_new_settings_may_be_used() {
     held.group.update.mode = UpdateMode::Manual;
     let told = decide::decide(&held).message;
     assert!(
-        told.contains("change the value of spec.update.restart")
-            && !told.contains("kubectl delete"),
+        told.to_string().contains("change the value of spec.update.restart")
+            && !told.to_string().contains("kubectl delete"),
         "{told}"
     );
     silent(&mut held, 0, 60);
     let told = decide::decide(&held).message;
     assert!(
-        told.contains("new pods still get the previous settings"),
+        told.to_string().contains("new pods still get the previous settings"),
         "with problems, too: {told}"
     );
     let mut released = observation(&[0, 1, 2]);
     by_hand(&mut released, "now");
     let told = decide::decide(&released).message;
-    assert!(told.contains("kubectl delete pod orders-2 -n"), "{told}");
+    assert!(told.to_string().contains("kubectl delete pod orders-2 -n"), "{told}");
 }
 
 #[test]
@@ -509,5 +509,5 @@ fn a_primary_that_nobody_can_replace_waits_for_a_person_and_the_group_stays_read
     observation.replicas.get_mut(&name("orders-0")).unwrap().pod.outdated = true;
     let plan = decide::decide(&observation);
     assert_eq!(plan.reason.as_str(), "AwaitingRestart", "{}", plan.message);
-    assert!(plan.message.contains("kubectl delete pod orders-0"), "{}", plan.message);
+    assert!(plan.message.to_string().contains("kubectl delete pod orders-0"), "{}", plan.message);
 }

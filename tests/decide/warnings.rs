@@ -2,7 +2,7 @@
 
 use super::world::{World, group, name};
 use quorate_policy::decide::observation::Work;
-use quorate_policy::model::condition::ConditionType;
+use quorate_policy::model::{Message, condition::ConditionType};
 use quorate_policy::{
     decide::{
         self, Observation, Reason,
@@ -17,7 +17,7 @@ const HOUR: i64 = 3_600;
 const NOW: i64 = 1_000 * HOUR;
 
 /// The warning about overdue log backups that an observation leads to.
-fn overdue(observation: &Observation) -> Option<String> {
+fn overdue(observation: &Observation) -> Option<Message> {
     let report = report::report(observation, &decide::decide(observation));
     report
         .warnings
@@ -48,7 +48,10 @@ fn a_log_backup_is_overdue_after_a_day_counted_from_creation_when_there_was_none
         match expected {
             None => assert_eq!(found, None, "{last:?} {created}"),
             Some(words) => {
-                assert!(found.as_ref().is_some_and(|found| found.contains(words)), "{found:?}")
+                assert!(
+                    found.as_ref().is_some_and(|found| found.to_string().contains(words)),
+                    "{found:?}"
+                )
             }
         }
     }
@@ -83,7 +86,8 @@ fn a_step_that_fails_for_half_a_minute_is_told_with_the_error() {
         let words =
             "orders-1: changing login passwords fails: error 15118: Password validation failed.x";
         assert!(
-            warning.is_none_or(|(_, message)| message.starts_with(words) && message.len() < 450),
+            warning.is_none_or(|(_, message)| message.to_string().starts_with(words)
+                && message.to_string().len() < 450),
             "{warning:?}"
         );
     }
@@ -110,12 +114,18 @@ fn nobody_is_told_to_delete_pods_while_the_new_template_is_refused() {
         number: None,
     }];
     let told = ready(&observation);
-    assert!(told.reason == Reason::StepFails && told.message.contains(&why), "{told:?}");
+    assert!(
+        told.reason == Reason::StepFails && told.message.to_string().contains(&why),
+        "{told:?}"
+    );
     // Another reason does not hide the error.
     world.kill("orders-2");
     let failing = observation.failing.clone();
     let told = ready(&Observation { failing, ..world.observe() });
-    assert!(told.reason == Reason::ReplicaDown && told.message.contains(&why), "{told:?}");
+    assert!(
+        told.reason == Reason::ReplicaDown && told.message.to_string().contains(&why),
+        "{told:?}"
+    );
 }
 
 #[test]
@@ -211,7 +221,8 @@ fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down
         let plan = decide::decide(&observation);
         assert_eq!(plan.reason, Reason::ReplicaDown);
         assert!(
-            plan.message.starts_with("orders-2 is unreachable") && plan.message.contains(words),
+            plan.message.to_string().starts_with("orders-2 is unreachable")
+                && plan.message.to_string().contains(words),
             "{plan:?}"
         );
     }

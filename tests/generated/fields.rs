@@ -146,7 +146,8 @@ fn every_text_list_and_map_has_a_limit() {
         .map(|(path, ..)| path)
         .collect();
     // It has no schema, and only those who may create Jobs can set it.
-    assert_eq!(unlimited, ["script.job.template"]);
+    // `geo` cannot be set.
+    assert_eq!(unlimited, ["geo", "script.job.template"]);
 }
 
 #[test]

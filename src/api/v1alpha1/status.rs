@@ -5,7 +5,7 @@ use super::{
     twin::TwinStatus,
 };
 use crate::model::{
-    FenceState, GroupRole, Slot,
+    FenceState, GroupRole, Message, Slot,
     diagnosis::Diagnosis,
     election::WrittenElection as Election,
     format::Format,
@@ -270,6 +270,27 @@ pub struct Warning {
     pub reason: String,
     /// Human-readable details.
     pub message: String,
+    /// The causes in the message, without their remedies. Absent: the message is one cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<String>,
+    /// What to do about the first cause that has a remedy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+}
+
+impl Warning {
+    /// Prints the message, and keeps its parts.
+    pub fn new(reason: impl ToString, message: &Message) -> Self {
+        let printed = message.to_string();
+        let causes = message.causes().filter(|cause| *cause != printed).map(Into::into).collect();
+        let remedy = message.remedies().next().map(Into::into);
+        Self { reason: reason.to_string(), message: printed, causes, remedy }
+    }
+
+    /// The causes in the message, also if it has only one.
+    pub fn causes(&self) -> &[String] {
+        if self.causes.is_empty() { std::slice::from_ref(&self.message) } else { &self.causes }
+    }
 }
 
 /// An update: the pods get the settings that the spec has now, one pod after another.

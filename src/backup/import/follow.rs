@@ -3,16 +3,13 @@
 //!
 //! Each iteration reads every copy's redo LSN from the instance. The Job stores no position, so it
 //! can restart at any time. The iteration then chooses the next backups, and checks version,
-//! certificates and free space for all databases before it restores any. Before restoring a full
-//! backup, it drops the old copy and writes the database's row in `master.dbo.quorate_backup`. A
-//! database without such a row is not Quorate's, and is never touched.
+//! certificates and free space for all databases before it restores any.
 
 use super::{report, state::Import};
 use crate::{
     backup::{
-        apply::{self, Destination},
+        copy::{self, MissingBackup, RestoreWatcher, RestoredCopy},
         error::BackupError,
-        keys,
     },
     decide::backup::{
         import::{
@@ -23,18 +20,14 @@ use crate::{
         sets::RedoPoint,
     },
     model::{
-        DatabaseName,
+        Message,
         backup::{BackupFault, BackupKind, BackupReport, SqlAddress, size_in_words},
         backup_set::BackupSet,
         import::CutoverMode,
     },
-    sql::{
-        backup::{
-            apply::{RestoreSession as _, WAS_INTERRUPTED},
-            reports,
-            restore::{self, RestoreStatement, Site},
-        },
-        statement::backup_login::TABLE,
+    sql::backup::{
+        apply::WAS_INTERRUPTED,
+        restore::{RestoreStatement, Site},
     },
 };
 use std::time::Duration;
@@ -72,7 +65,7 @@ pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
 enum Round {
     Restored,
     Idle,
-    NameTaken(String),
+    NameTaken(Message),
 }
 
 fn failed(error: BackupError) -> Activity {
@@ -84,19 +77,21 @@ fn failed(error: BackupError) -> Activity {
 
 async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupError> {
     let pod = import.pod;
-    let site = &pod.query(at, restore::SITE, restore::read_site).await?;
-    let rows = pod.query(at, &format!("{TABLE}\n{}", reports::ALL), reports::read).await?;
+    let (site, rows) = &copy::read(pod, at).await?;
     let mut work = Vec::new();
     for name in &import.order.databases {
         let present = site.databases.get(name);
         let is_marked = rows.get(name).is_some_and(BackupReport::marks_copy);
         if let Some(other) = present.filter(|it| !is_marked || it.state == "ONLINE" || it.in_group)
         {
-            return Ok(Round::NameTaken(format!(
-                "{} has a database {name} ({}) that this import did not make, or that was opened \
-                 by hand. To fix: drop or rename it",
-                at.replica(),
-                other.state
+            return Ok(Round::NameTaken(Message::with_remedy(
+                format!(
+                    "{} has a database {name} ({}) that this import did not make, or that was \
+                     opened by hand",
+                    at.replica(),
+                    other.state
+                ),
+                "drop or rename it",
             )));
         }
         let mut state = import.facts();
@@ -110,8 +105,8 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
             Ok(sets) if sets.is_empty() => state.copy(name, at.replica()).activity = Activity::Idle,
             Ok(sets) => {
                 let stem = format!("{}-import", plain(name));
-                let to = Destination { pod, at, site, stem, lane: "restore", progress: &drop };
-                work.push(Pending { import, to, name, sets });
+                let copy = RestoredCopy { pod, at, site, name, stem, lane: "restore" };
+                work.push(Pending { import, copy, sets, began: Instant::now() });
             }
             Err(problem) => state.copy(name, at.replica()).activity = Activity::Failed(problem),
         }
@@ -136,9 +131,9 @@ async fn restore_all(
             Err(error) => pending.set(failed(error)),
         }
     }
-    let space = apply::check_free_space(at, site, checked.iter().map(|(_, bytes)| bytes).sum());
+    let space = copy::check_free_space(at, site, checked.iter().map(|(_, bytes)| bytes).sum());
     let mut round = Round::Idle;
-    for (pending, bytes) in checked {
+    for (mut pending, bytes) in checked {
         let ended =
             if bytes > 0 && space.is_err() { space.clone() } else { pending.restore().await };
         match ended {
@@ -152,93 +147,59 @@ async fn restore_all(
 /// The backups to restore next into one copy.
 struct Pending<'a> {
     import: &'a Import<'a>,
-    to: Destination<'a>,
-    name: &'a DatabaseName,
+    copy: RestoredCopy<'a>,
     sets: Vec<BackupSet>,
+    began: Instant,
 }
 
 impl Pending<'_> {
     fn change(&self, change: impl FnOnce(&mut CopyState)) {
-        change(self.import.facts().copy(self.name, self.to.at.replica()));
+        change(self.import.facts().copy(self.copy.name, self.copy.at.replica()));
     }
 
     fn set(&self, activity: Activity) {
         self.change(|copy| copy.activity = activity);
     }
 
-    fn statement(&self, set: &BackupSet) -> RestoreStatement<'_> {
+    fn missing(&self, set: &BackupSet) -> MissingBackup<'_> {
         let files: Vec<_> = set.files.values().cloned().collect();
         let media = self.import.media(&files, self.import.state.lock().escapes);
-        RestoreStatement {
+        let statement = RestoreStatement {
             position: set.position,
-            ..RestoreStatement::new(self.name, set.kind, media)
-        }
+            ..RestoreStatement::new(self.copy.name, set.kind, media)
+        };
+        MissingBackup { statement, title: set.title() }
     }
 
     /// Checks version, recovery model and certificates before the restore. Returns the bytes that a
     /// new copy needs, or 0 if the copy exists.
     async fn preflight(&self) -> Result<u64, BackupError> {
-        let Destination { pod, at, site, .. } = self.to;
-        let major = self.sets.iter().map(|it| it.major).max();
-        apply::check_version(site, self.name, major.unwrap_or_default())?;
-        let Some(data) = self.sets.iter().rfind(|it| it.kind != BackupKind::Log) else {
-            return Ok(0);
+        let major = self.sets.iter().map(|set| set.major).max().unwrap_or_default();
+        let Some(data) = self.sets.iter().rfind(|set| set.kind != BackupKind::Log) else {
+            return self.copy.check(major, None).await;
         };
         if data.is_simple_recovery && self.import.order.cutover == CutoverMode::TailLog {
-            let message = "the source has SIMPLE recovery, and so no log backups. To fix: set it \
-                           to FULL and take a full backup, or set spec.importFrom.cutover to Now";
+            let message = Message::with_remedy(
+                "the source has SIMPLE recovery, and so no log backups",
+                "set it to FULL and take a full backup, or set spec.importFrom.cutover to Now",
+            );
             return Err(BackupError::new(BackupFault::RestoreFailed, message));
         }
-        let files = self
-            .to
-            .files(&mut self.statement(data))
-            .await
-            .map_err(|it| with_backup_context(data, it))?;
-        let certificates: Vec<_> = files.iter().filter_map(|it| it.certificate.clone()).collect();
-        keys::require(pod, at, &certificates).await.map_err(|it| with_backup_context(data, it))?;
-        if site.databases.contains_key(self.name) {
-            return Ok(0);
-        }
-        Ok(files.iter().map(|it| it.bytes).sum())
+        let checked = self.copy.check(major, Some(self.missing(data))).await;
+        checked.map_err(|error| with_remedy(data, error))
     }
 
-    async fn restore(&self) -> Result<(), BackupError> {
-        let Destination { pod, at, .. } = self.to;
-        let began = Instant::now();
-        for set in &self.sets {
-            let progress = |percent: f64| {
-                self.set(match set.kind {
-                    BackupKind::Log => Activity::RestoringLog,
-                    _ => Activity::RestoringData(format!(
-                        "{percent:.0} % of {} ({})",
-                        set.title(),
-                        size_in_words(set.bytes)
-                    )),
-                })
-            };
-            progress(0.0);
-            if set.kind == BackupKind::Full {
-                apply::discard(pod, at, self.name, "the backups do not lead on from it").await?;
-                self.change(|copy| copy.point = None);
-                pod.execute(at, &report::row(self.import, self.name)).await?;
-            }
-            pod.log(format!("restoring {} on {} from {}", self.name, at.replica(), set.title()));
-            let to = Destination { progress: &progress, stem: self.to.stem.clone(), ..self.to };
-            if let Err(error) = to.apply(self.statement(set)).await {
-                if error.is(WAS_INTERRUPTED) && self.may_restart_from_full() {
-                    apply::discard(pod, at, self.name, "SQL Server refused to resume it").await?;
-                }
-                let error = with_backup_context(set, error);
-                self.note_refusal(set, &error, began.elapsed());
-                return Err(error);
-            }
-            self.change(|copy| {
-                copy.bytes += set.bytes;
-                copy.stuck_since = None;
-                copy.took = began.elapsed();
-            });
+    async fn restore(&mut self) -> Result<(), BackupError> {
+        self.began = Instant::now();
+        let backups = self.sets.iter().map(|set| self.missing(set)).collect();
+        let Err((index, error)) = self.copy.catch_up(backups, self).await else { return Ok(()) };
+        if error.is(WAS_INTERRUPTED) && self.may_restart_from_full() {
+            self.copy.discard("SQL Server refused to resume it").await?;
         }
-        Ok(())
+        let Some(set) = self.sets.get(index) else { return Err(error) };
+        let error = with_remedy(set, error);
+        self.note_refusal(set, &error, self.began.elapsed());
+        Err(error)
     }
 
     /// Whether a copy whose restore was interrupted may be dropped and restored again from a full
@@ -246,9 +207,9 @@ impl Pending<'_> {
     /// resume once the file is replaced.
     fn may_restart_from_full(&self) -> bool {
         let mut state = self.import.facts();
-        let copy = state.copy(self.name, self.to.at.replica()).clone();
-        refusals(&state, self.name, &copy).is_empty()
-            && state.backups(self.name).for_new_copy().is_ok()
+        let copy = state.copy(self.copy.name, self.copy.at.replica()).clone();
+        refusals(&state, self.copy.name, &copy).is_empty()
+            && state.backups(self.copy.name).for_new_copy().is_ok()
     }
 
     fn note_refusal(&self, set: &BackupSet, error: &BackupError, took: Duration) {
@@ -267,13 +228,43 @@ impl Pending<'_> {
     }
 }
 
-fn with_backup_context(set: &BackupSet, mut error: BackupError) -> BackupError {
+impl RestoreWatcher for Pending<'_> {
+    async fn mark(&self, index: usize) -> Result<(), BackupError> {
+        if self.sets.get(index).is_some_and(|set| set.kind == BackupKind::Full) {
+            self.change(|copy| copy.point = None);
+            let RestoredCopy { pod, at, name, .. } = self.copy;
+            pod.execute(at, &report::row(self.import, name)).await?;
+        }
+        Ok(())
+    }
+
+    fn progress(&self, index: usize, percent: f64) {
+        self.set(match self.sets.get(index).filter(|set| set.kind != BackupKind::Log) {
+            Some(set) => {
+                let size = size_in_words(set.bytes);
+                Activity::RestoringData(format!("{percent:.0} % of {} ({size})", set.title()))
+            }
+            None => Activity::RestoringLog,
+        });
+    }
+
+    fn restored(&self, index: usize) {
+        self.change(|copy| {
+            copy.bytes += self.sets.get(index).map_or(0, |set| set.bytes);
+            copy.stuck_since = None;
+            copy.took = self.began.elapsed();
+        });
+    }
+}
+
+/// An error of no known kind is probably the fault of the file.
+fn with_remedy(set: &BackupSet, mut error: BackupError) -> BackupError {
     if !error.is_transient && error.cause.is_none() {
         let remedy = match set.position {
             Some(_) => "take a new full backup, and write each backup to its own file",
             None => "upload an intact copy of the file, or take a new full backup",
         };
-        error.remedy = Some(remedy.into());
+        error.message = Message::with_remedy(error.message.cause(), remedy);
     }
-    error.during(set.title())
+    error
 }

@@ -12,7 +12,7 @@ mod report;
 mod scan;
 mod state;
 
-use super::{apply, error::BackupError, pod::BackupPod};
+use super::{copy, error::BackupError, pod::BackupPod};
 use crate::{
     decide::backup::import::{end, state::ImportObservation},
     model::{
@@ -61,7 +61,7 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         never = Box::pin(report::keep_writing(import)) => match never {},
     };
     join_all(instances.iter().map(|at| pod.drop_reading_credential(at, &import.credential))).await;
-    apply::with_dropped(pod, ended)
+    copy::with_dropped(pod, ended)
 }
 
 /// Waits until the primary and enough secondaries have the last backup of every database.

@@ -65,16 +65,12 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
     };
     // The missing backup may be in a file whose header cannot be read, so the message also names
     // the unreadable files.
-    let unreadable =
-        state.files.unreadable(name, None).map(|why| format!("; also: {why}")).unwrap_or_default();
+    let unreadable = state.files.unreadable(name, None).map(|why| why.to_string());
+    let with_unreadable = || message.clone().and(unreadable.unwrap_or_default());
     let message = match cause {
-        BackupFault::BackupMissing => {
-            format!("in {folder}, {message}{unreadable}")
-        }
-        BackupFault::LogChainBroken | BackupFault::WaitingForFile => {
-            format!("{message}{unreadable}")
-        }
-        _ => format!("on {replica}, {message}"),
+        BackupFault::BackupMissing => with_unreadable().prefixed(format!("in {folder}, ")),
+        BackupFault::LogChainBroken | BackupFault::WaitingForFile => with_unreadable(),
+        _ => message.clone().prefixed(format!("on {replica}, ")),
     };
     Some(Problem { cause: *cause, message, needed_bytes: needed_bytes.clone() })
 }
@@ -125,7 +121,7 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     let data = backups.own().iter().filter(|it| it.kind != BackupKind::Log);
     let unused = data
         .filter_map(|it| defect(it))
-        .map(|it| Problem::from(it).message)
+        .map(|problem| problem.message.to_string())
         .chain(
             backups
                 .foreign

@@ -6,24 +6,20 @@
 use super::source::{DatabaseBackups, TransferSource};
 use crate::{
     backup::{
-        apply::{self, Destination},
+        copy::{self, MissingBackup, RestoreWatcher, RestoredCopy},
         error::BackupError,
         pod::BackupPod,
     },
     decide::backup::receipt::{Receipt, plain},
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, BackupKind, BackupReport, SqlAddress, size_in_words},
         transfer::{Tail, Transfer, TransferMode, TransferReport},
     },
-    sql::{
-        backup::{
-            apply::RestoreSession as _,
-            reports,
-            restore::{self, RestoreStatement, Site},
-            url::Media,
-        },
-        statement::backup_login::TABLE,
+    sql::backup::{
+        reports,
+        restore::{RestoreStatement, Site},
+        url::Media,
     },
 };
 use futures::{FutureExt as _, StreamExt as _, stream};
@@ -57,7 +53,7 @@ struct StageCopy {
     is_following: bool,
     progress: String,
     /// The last error, and the number of rounds in a row that have had one.
-    failure: Option<(String, u32)>,
+    failure: Option<(Message, u32)>,
     tail: Option<Tail>,
 }
 
@@ -109,7 +105,9 @@ impl<'a> StageReplica<'a> {
                 backup: copy.backup.clone(),
                 is_following: copy.is_following,
                 is_current,
-                problem: lasting.map(|(why, _)| format!("{why:.MAX_PROBLEM_LENGTH$}")),
+                problem: lasting.map(|(why, _)| {
+                    why.clone().map_cause(|cause| format!("{cause:.MAX_PROBLEM_LENGTH$}"))
+                }),
                 tail: copy.tail,
             };
             let report = BackupReport::Restoring {
@@ -151,7 +149,7 @@ impl<'a> StageReplica<'a> {
     }
 
     fn note(&self, name: &DatabaseName, ended: Result<(), BackupError>) -> bool {
-        let error = ended.err().map(|error| error.to_string());
+        let error = ended.err().map(|error| error.message);
         let known = self.copies.lock().get(name).and_then(|copy| copy.failure.clone());
         if let Some(why) = error.as_ref().filter(|why| known.as_ref().map(|it| &it.0) != Some(why))
         {
@@ -166,12 +164,8 @@ impl<'a> StageReplica<'a> {
     /// Reads the instance and its reports. Its volumes may have been replaced since the last round.
     async fn read(&self) -> Result<Site, BackupError> {
         let _writing = self.writing.lock().await;
-        if self.copies.lock().is_empty() {
-            self.pod.execute(self.at, TABLE).await?;
-        }
-        let site = self.pod.query(self.at, restore::SITE, restore::read_site).await?;
-        let rows = self.pod.query(self.at, reports::ALL, reports::read).await;
-        let rows = rows.inspect_err(|_| self.copies.lock().clear())?;
+        let read = copy::read(self.pod, self.at).await;
+        let (site, rows) = read.inspect_err(|_| self.copies.lock().clear())?;
         let mut copies = self.copies.lock();
         for name in &self.transfer.databases {
             let row = rows.get(name).filter(|_| site.databases.contains_key(name));
@@ -196,21 +190,17 @@ impl<'a> StageReplica<'a> {
         };
         let missing = match self.continuation(site, name, backups)?.filter(is_allowed) {
             Some(missing) => missing,
-            None => self.begin_again(name, backups).await?,
+            None => self.begin_again(name, backups)?,
         };
         if !missing.is_empty() {
-            self.pod.set_credential(self.at, self.credential).await?;
-        }
-        for (index, receipt) in missing.iter().enumerate() {
-            let place = format!("backup {} of {}", index + 1, missing.len());
-            match self.apply(site, name, &backups.path, receipt, &place).await {
-                Err(error) if error.is(DOES_NOT_CONTINUE) => {
-                    self.change(name, |copy| (copy.backup, copy.is_following) = (None, false));
-                    self.report_on(|it| it == name).await?;
-                    return Err(error);
-                }
-                applied => applied?,
+            let watcher =
+                StageRestore { replica: self, name, folder: &backups.path, missing: &missing };
+            let restored = watcher.restore(site).await;
+            if restored.as_ref().is_err_and(|error| error.is(DOES_NOT_CONTINUE)) {
+                self.change(name, |copy| (copy.backup, copy.is_following) = (None, false));
+                self.report_on(|reported| reported == name).await?;
             }
+            restored?;
         }
         self.change(name, |copy| (copy.progress, copy.is_following) = ("following".into(), true));
         Ok(())
@@ -232,61 +222,71 @@ impl<'a> StageReplica<'a> {
         Ok(stem.zip(present.redo).and_then(|(stem, redo)| backups.chain.after_backup(stem, redo)))
     }
 
-    /// Drops the copy once there is a way to a new one, and returns that way.
-    async fn begin_again(
+    /// The backups that make a new copy. The old copy stays until there are such backups.
+    fn begin_again(
         &self,
         name: &DatabaseName,
         backups: &DatabaseBackups,
     ) -> Result<Vec<Receipt>, BackupError> {
         self.change(name, |copy| (copy.progress, copy.is_following) = ("waiting".into(), false));
         let Some(plan) = backups.chain.plan(None) else {
-            let message = "production's log chain has a gap, and the backup pod has not bridged it \
-                           yet. To fix: let no other tool take log backups";
+            let message = Message::with_remedy(
+                "production's log chain has a gap, and the backup pod has not bridged it yet",
+                "let no other tool take log backups",
+            );
             return Err(BackupError::new(BackupFault::LogChainBroken, message));
         };
         if self.transfer.mode == TransferMode::Cutover {
             return Err(BackupError::transient("it has to be restored again, from a full backup"));
         }
-        let why = "production's chain does not lead on from it";
-        apply::discard(self.pod, self.at, name, why).await?;
         Ok(plan.steps.into_iter().map(|step| step.receipt).collect())
     }
+}
 
-    async fn apply(
-        &self,
-        site: &Site,
-        name: &DatabaseName,
-        folder: &str,
-        receipt: &Receipt,
-        place: &str,
-    ) -> Result<(), BackupError> {
-        let files = &receipt.files;
-        let backup = format!("{folder}/{}", files.stem);
-        let progress = |percent: f64| {
-            let size = size_in_words(receipt.bytes);
-            let progress = match files.kind {
-                BackupKind::Log => place.to_owned(),
-                _ => format!("{place}, {percent:.0} % of {size}"),
-            };
-            self.change(name, |copy| copy.progress = progress);
+/// The restore of the backups that one copy lacks.
+struct StageRestore<'a> {
+    replica: &'a StageReplica<'a>,
+    name: &'a DatabaseName,
+    folder: &'a str,
+    missing: &'a [Receipt],
+}
+
+impl StageRestore<'_> {
+    async fn restore(&self, site: &Site) -> Result<(), BackupError> {
+        let (StageReplica { pod, at, transfer, credential, .. }, name) = (self.replica, self.name);
+        pod.set_credential(at, credential).await?;
+        let stem = format!("{}-{:.8}", plain(name), transfer.upgrade);
+        let copy = RestoredCopy { pod, at, site, name, stem, lane: &format!("restore {name}") };
+        let backup = |Receipt { files, .. }: &Receipt| {
+            let media = Media::new(&pod.order.store, self.folder, &files.names());
+            let title = format!("the {} backup {}/{}", files.kind, self.folder, files.stem);
+            MissingBackup { statement: RestoreStatement::new(name, files.kind, media), title }
         };
-        progress(0.0);
-        self.change(name, |copy| (copy.backup, copy.tail) = (Some(backup.clone()), None));
-        self.report_on(|it| it == name).await?;
-        let title = format!("restoring the {} backup {backup}", files.kind);
-        self.pod.log(format!("{}: {title}", self.at.replica()));
-        let lane = format!("restore {name}");
-        let stem = format!("{}-{:.8}", plain(name), self.transfer.upgrade);
-        let to = Destination {
-            pod: self.pod,
-            at: self.at,
-            site,
-            stem,
-            lane: &lane,
-            progress: &progress,
-        };
-        let media = Media::new(&self.pod.order.store, folder, &files.names());
-        let restored = to.apply(RestoreStatement::new(name, files.kind, media)).await;
-        restored.map_err(|error| error.during(title))
+        // Preflight has compared the versions.
+        let full = self.missing.iter().find(|receipt| receipt.files.kind == BackupKind::Full);
+        copy::check_free_space(at, site, copy.check(site.major, full.map(backup)).await?)?;
+        let backups = self.missing.iter().map(backup).collect();
+        copy.catch_up(backups, self).await.map_err(|(_, error)| error)
+    }
+}
+
+impl RestoreWatcher for StageRestore<'_> {
+    async fn mark(&self, index: usize) -> Result<(), BackupError> {
+        let backup = self
+            .missing
+            .get(index)
+            .map(|receipt| format!("{}/{}", self.folder, receipt.files.stem));
+        self.replica.change(self.name, |copy| (copy.backup, copy.tail) = (backup, None));
+        self.replica.report_on(|name| name == self.name).await
+    }
+
+    fn progress(&self, index: usize, percent: f64) {
+        let mut progress = format!("backup {} of {}", index + 1, self.missing.len());
+        if let Some(data) =
+            self.missing.get(index).filter(|receipt| receipt.files.kind != BackupKind::Log)
+        {
+            progress += &format!(", {percent:.0} % of {}", size_in_words(data.bytes));
+        }
+        self.replica.change(self.name, |copy| copy.progress = progress);
     }
 }

@@ -125,7 +125,7 @@ impl FileRestore<'_> {
             stripes
                 .extend(sets.map_err(|why| format!("{file}: {why}. To fix: copy the file again"))?);
         }
-        choose(stripes, self.wanted.database.as_deref())
+        choose(stripes, self.wanted.database.as_deref()).map_err(|why| why.to_string())
     }
 
     /// The statement that restores a backup, and its files, if every replica can take it.

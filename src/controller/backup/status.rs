@@ -18,9 +18,10 @@ use crate::{
         twin,
     },
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupKind, BackupReport, Coverage, JobResult},
         condition::ConditionType,
+        diagnosis::Diagnosis,
     },
 };
 use jiff::Timestamp;
@@ -48,13 +49,13 @@ fn number(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
-fn to_status(at: Timestamp, outcome: Result<&JobResult, &String>) -> Restored {
+fn to_status(at: Timestamp, outcome: Result<&JobResult, &Message>) -> Restored {
     let done = outcome.ok();
     Restored {
         at: time(at),
         point_in_time: done.map(|done| time(done.moment)),
         line: done.and_then(|done| done.line.clone()),
-        message: outcome.err().cloned(),
+        message: outcome.err().map(Message::to_string),
         bytes: done.map(|done| number(done.bytes)),
         seconds: done.map(|done| number(done.seconds)),
     }
@@ -85,7 +86,7 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> BackupFacts {
         at: drill.restored.at.0,
         settings: drill.settings.clone(),
         outcome: from_status(&drill.restored)
-            .ok_or_else(|| drill.restored.message.clone().unwrap_or_default()),
+            .ok_or_else(|| drill.restored.message.clone().unwrap_or_default().into()),
     };
     let recoverable = condition_of(status, ConditionType::Recoverable);
     BackupFacts {
@@ -133,52 +134,57 @@ pub fn imported(observation: &Observation) -> Option<Condition> {
 }
 
 /// `Recoverable` and `Proven`, as far as the spec asks for backups and drills.
-pub fn conditions(observation: &Observation, before: Before<'_>) -> Vec<Condition> {
+pub fn conditions(
+    observation: &Observation,
+    before: Before<'_>,
+    diagnosis: &mut Diagnosis,
+) -> Vec<Condition> {
     if observation.group.backups.backup.is_none() {
         return vec![];
     }
-    let made = |kind, (reason, message): (Reason, String)| {
+    let mut made = |kind, (reason, message): (Reason, Message)| {
+        diagnosis.note(kind, &message);
         let holds = matches!(reason, Reason::Continuous | Reason::DrillSucceeded);
-        condition(kind, holds, reason, &message)
+        condition(kind, holds, reason, message)
     };
-    let first = || {
-        made(ConditionType::Recoverable, (Reason::FirstBackup, "the backup pod is starting".into()))
+    let kind = ConditionType::Recoverable;
+    let recoverable = match (recoverable::condition(observation), condition_of(before, kind)) {
+        (Some(now), _) => made(kind, now),
+        (None, Some(last)) => last.clone(),
+        (None, None) => made(kind, (Reason::FirstBackup, "the backup pod is starting".into())),
     };
-    let now = recoverable::condition(observation).map(|now| made(ConditionType::Recoverable, now));
-    let recoverable = now
-        .or_else(|| condition_of(before, ConditionType::Recoverable).cloned())
-        .unwrap_or_else(first);
-    [recoverable]
-        .into_iter()
-        .chain(drill::condition(observation).map(|now| made(ConditionType::Proven, now)))
-        .collect()
+    let proven = drill::condition(observation).map(|now| made(ConditionType::Proven, now));
+    [recoverable].into_iter().chain(proven).collect()
 }
 
 pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
     let kept = before.filter(|_| observation.group.backups.backup.is_some());
-    let known = || kept.into_iter().flat_map(|status| &status.warnings).filter_map(own).collect();
-    let mut all = recoverable::reports(observation)
-        .map_or_else(known, |reports| recoverable::warnings(&reports));
+    let mut all: BTreeMap<Reason, Warning> = match recoverable::reports(observation) {
+        Some(reports) => {
+            let found = recoverable::warnings(&reports).into_iter();
+            found.map(|(reason, message)| (reason, Warning::new(reason, &message))).collect()
+        }
+        None => {
+            let known = kept.into_iter().flat_map(|status| &status.warnings);
+            known.filter_map(|warning| Some((own(warning)?.0, warning.clone()))).collect()
+        }
+    };
+    let mut set = |reason, message: Option<Message>| match message {
+        Some(message) => all.insert(reason, Warning::new(reason, &message)),
+        None => all.remove(&reason),
+    };
     // A user who has named a moment is warned, so that they do not mistake other data for that of
     // the moment.
     let has_moment =
         observation.group.backups.restore_from.as_ref().is_some_and(|from| from.moment.is_some());
     let nothing =
         restored(observation, before).filter(|_| has_moment).and_then(|restored| restored.message);
-    for (reason, message) in [
-        (Reason::NothingRestored, nothing),
-        (Reason::RestoreLeftOver, restore::left_over(observation)),
-    ] {
-        all.remove(&reason);
-        all.extend(message.map(|message| (reason, message)));
-    }
+    set(Reason::NothingRestored, nothing.map(Message::from));
+    set(Reason::RestoreLeftOver, restore::left_over(observation).map(Message::from));
     if observation.is_importing() {
-        all.remove(&Reason::StoreKeyExpires);
-        all.extend(import::key_expiry(observation).map(|it| (Reason::StoreKeyExpires, it)));
+        set(Reason::StoreKeyExpires, import::key_expiry(observation));
     }
-    all.into_iter()
-        .map(|(reason, message)| Warning { reason: reason.to_string(), message })
-        .collect()
+    all.into_values().collect()
 }
 
 /// `status.backup`. Without current reports it stays as it was.
@@ -330,7 +336,9 @@ pub fn restored(observation: &Observation, before: Before<'_>) -> Option<Restore
                     seconds: Some(it.seconds),
                 })
             })
-            .or_else(|| restore::why_nothing(observation).map(|why| to_status(wall, Err(&why)))),
+            .or_else(|| {
+                restore::why_nothing(observation).map(|why| to_status(wall, Err(&why.into())))
+            }),
     }
 }
 
@@ -390,11 +398,11 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
         if condition_of(before, ConditionType::Recoverable)
             .is_none_or(|old| old.reason != Reason::LogChainBroken.as_str())
         {
-            let message = format!(
-                "the log of {database} was backed up outside Quorate ({by}). To fix: stop that \
-                 job, or have it use COPY_ONLY"
+            let message = Message::with_remedy(
+                format!("the log of {database} was backed up outside Quorate ({by})"),
+                "stop that job, or have it use COPY_ONLY",
             );
-            events.push((Reason::LogChainBroken, message));
+            events.push((Reason::LogChainBroken, message.to_string()));
         }
         events.push((
             Reason::LogChainHealed,

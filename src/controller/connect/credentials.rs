@@ -15,7 +15,7 @@ use crate::{
     decide::observation::Facts,
     k8s::Kube,
     model::{
-        Group, ReplicaName,
+        Group, Message, ReplicaName,
         name::hash,
         passwords::{OPERATOR, up_to_date},
     },
@@ -167,12 +167,14 @@ impl Credentials {
     }
 
     /// Why no pod may be made with the Secrets that this spec names.
-    pub fn unusable_for_pods(&self, group: &Group) -> Option<String> {
+    pub fn unusable_for_pods(&self, group: &Group) -> Option<Message> {
         let (admin, tls) = &self.checked;
         if *admin != group.pods.admin_secret || *tls != group.pods.tls_secret {
             return Some("the referenced Secrets have not been read yet".into());
         }
-        self.unusable.as_ref().map(|why| format!("{why}. To fix: correct that Secret or the spec"))
+        self.unusable
+            .as_ref()
+            .map(|why| Message::with_remedy(why, "correct that Secret or the spec"))
     }
 
     /// Whether the TLS Secret is good, and may have been another one when this pod was made.

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     k8s::Kube,
     model::{
-        Group,
+        Group, Message,
         backup::{SAS_TOKEN, STORE_AUTHORITIES},
         group::Pods,
     },
@@ -28,7 +28,7 @@ pub struct StoreSecrets {
     read: Option<(Instant, i64)>,
     /// The certificates of the CAs, by the name of their Secret.
     authorities: BTreeMap<String, Vec<String>>,
-    pub wrong: BTreeMap<String, String>,
+    pub wrong: BTreeMap<String, Message>,
 }
 
 impl StoreSecrets {
@@ -58,7 +58,10 @@ impl StoreSecrets {
                     true => String::new(),
                     false => format!("; for a {SAS_TOKEN}, set provider: AzureBlob in the store"),
                 };
-                format!("{why}. To fix: give it the {noun} {}{other}", keys.join(" and "))
+                Message::with_remedy(
+                    why,
+                    format!("give it the {noun} {}{other}", keys.join(" and ")),
+                )
             };
             let bundle = found.map(|(secret, _)| {
                 secret
@@ -90,16 +93,18 @@ impl StoreSecrets {
 
 /// The certificates of a PEM file. Anything else in it, such as a key, must not get into the spec
 /// of a pod.
-fn certificates(secret: &str, bundle: &str) -> Result<Vec<String>, String> {
+fn certificates(secret: &str, bundle: &str) -> Result<Vec<String>, Message> {
     let blocks = bundle.split(BEGIN).skip(1).filter_map(|rest| Some(rest.split_once(END)?.0));
     let is_base64 =
         |block: &&str| block.chars().all(|c| c.is_ascii_alphanumeric() || "+/=\r\n ".contains(c));
     let found: Vec<_> =
         blocks.filter(is_base64).map(|block| format!("{BEGIN}{block}{END}\n")).collect();
     if bundle.len() > MAX_CA_BUNDLE_BYTES || found.is_empty() && !bundle.trim().is_empty() {
-        return Err(format!(
-            "{STORE_AUTHORITIES} in Secret {secret} must be a PEM or DER file of at most 12 KiB. \
-             To fix: put only the object store's CA there"
+        return Err(Message::with_remedy(
+            format!(
+                "{STORE_AUTHORITIES} in Secret {secret} must be a PEM or DER file of at most 12 KiB"
+            ),
+            "put only the object store's CA there",
         ));
     }
     Ok(found)

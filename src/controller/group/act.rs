@@ -25,10 +25,10 @@ use crate::{
         lane::{Needs, PlanStep as _},
         observation::{Failing, Work},
         reason::Effect,
-        step::CutoverStep,
+        step::RestoredStep,
     },
     k8s,
-    model::{ReplicaName, Writers},
+    model::{Message, ReplicaName, Writers},
     resources,
     sql::{Batch, Context, Error, password_on, statement},
 };
@@ -74,7 +74,7 @@ impl Executable for Step {
             Self::StopEndpoint { .. } => Some(Work::StopEndpoint),
             Self::Cutover {
                 database,
-                step: CutoverStep::AddRestored { .. } | CutoverStep::JoinRestored,
+                step: RestoredStep::AddRestored { .. } | RestoredStep::JoinRestored,
                 ..
             } => Some(Work::JoinRestored(database.clone())),
             Self::JoinOldCopy { database, .. } => Some(Work::JoinOldCopy(database.clone())),
@@ -243,7 +243,7 @@ impl Actor<'_> {
 
     /// Applies the group's Kubernetes objects if the spec has changed, they were edited, or a retry
     /// is due. Returns a reason and a message if a new group cannot start because one was refused.
-    async fn apply(&mut self, has_drifted: bool) -> Option<(Reason, String)> {
+    async fn apply(&mut self, has_drifted: bool) -> Option<(Reason, Message)> {
         let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
         if self.observation.group.paused {
             failures.applied(None);

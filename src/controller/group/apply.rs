@@ -6,7 +6,7 @@ use crate::{
     controller::{runtime::backoff::Tries, shared::Shared},
     decide::{Observation, Reason, diagnose::list},
     k8s,
-    model::{Group, group::Pods},
+    model::{Group, Message, group::Pods},
 };
 use kube::core::DeserializeGuard;
 use std::{sync::Arc, time::Duration};
@@ -30,7 +30,7 @@ pub struct Applied {
     group: Option<Arc<Group>>,
     /// Consecutive attempts after which a Kubernetes object was still refused or missing.
     tries: Option<Tries>,
-    refusal: Option<(Reason, String)>,
+    refusal: Option<(Reason, Message)>,
     /// The status message about a volume claim that does not exist yet.
     missing: Option<String>,
     /// The [`objects::checksum`] of the group's Kubernetes objects, taken just before they were
@@ -87,7 +87,7 @@ impl Applied {
 
     /// The reason and message for a new group whose Kubernetes objects cannot be created. Always
     /// `None` for a group that has already served clients, which keeps running.
-    pub fn refusal(&self) -> Option<&(Reason, String)> {
+    pub fn refusal(&self) -> Option<&(Reason, Message)> {
         self.refusal.as_ref()
     }
 
@@ -164,7 +164,7 @@ impl Applied {
     }
 }
 
-fn refusal(observation: &Observation, error: &k8s::Error) -> Option<(Reason, String)> {
+fn refusal(observation: &Observation, error: &k8s::Error) -> Option<(Reason, Message)> {
     let Group { name, namespace, .. } = &observation.group;
     tracing::warn!(group = %name, namespace, %error, "objects not applied");
     let reason = match error {
@@ -172,7 +172,7 @@ fn refusal(observation: &Observation, error: &k8s::Error) -> Option<(Reason, Str
         k8s::Error::StorageChanged(_) => Reason::StorageChanged,
         _ => Reason::WaitingForPods,
     };
-    (!observation.has_served()).then(|| (reason, error.to_string()))
+    (!observation.has_served()).then(|| (reason, error.message()))
 }
 
 fn announce_undone(shared: &Shared, group: &Group, undone: Vec<String>) {

@@ -8,7 +8,7 @@ use crate::{
     },
     decide::{Observation, desired},
     k8s::{Data, Error, Kube, text},
-    model::Group,
+    model::{Group, Message},
     resources::{self, Authority},
 };
 use jiff::Timestamp;
@@ -101,11 +101,13 @@ async fn inherited(
         }
         None => format!("list this group's spec.tls.names in those of {production}"),
     };
-    Err(Error::Refused(format!(
-        "the CA of {production} may not sign for this stage. To fix: {remedy}, or, if Quorate \
-         0.0.3 or earlier made that CA, delete Secrets {name} and {}; clients then need the new CA \
-         once",
-        production.tls_secret()
+    Err(Error::CannotSign(Message::with_remedy(
+        format!("the CA of {production} may not sign for this stage"),
+        format!(
+            "{remedy}, or, if Quorate 0.0.3 or earlier made that CA, delete Secrets {name} and {}; \
+             clients then need the new CA once",
+            production.tls_secret()
+        ),
     )))
 }
 

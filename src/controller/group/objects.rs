@@ -57,6 +57,7 @@ pub async fn apply(
     let mut go_on = |outcome: Result<(), Error>| match outcome {
         Err(
             error @ (Error::Refused(_)
+            | Error::CannotSign(_)
             | Error::NameTaken(_)
             | Error::OwnedBy(..)
             | Error::StorageChanged(_)),

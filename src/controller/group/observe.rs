@@ -268,7 +268,8 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
         is_restoring,
     };
     state.readers.read(context).await;
-    state.failures.work("copying the leader's logins", managed::refused_for_twin(observation));
+    let refused = managed::refused_for_twin(observation).map(|why| why.to_string());
+    state.failures.work("copying the leader's logins", refused);
     observation.respell_logins();
 }
 

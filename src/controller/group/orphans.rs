@@ -32,7 +32,7 @@ pub async fn answer(shared: Arc<Shared>) {
         answered(request, None, Some(false), Reason::NotLegal, why, shared.wall())
     };
     let backup = |request: &Backup, why: &str| {
-        let outcome = JobOutcome::Failed(Problem::new(BackupFault::Unsupported, why.into()));
+        let outcome = JobOutcome::Failed(Problem::new(BackupFault::Unsupported, why));
         answered_backup(request, Some(&outcome), why, shared.wall())
     };
     let mut of_failovers = Outages::new();

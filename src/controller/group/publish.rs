@@ -50,7 +50,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
         let blocked = plan.reason.severity() == Severity::Blocked;
         if blocked {
             let diagnosis = report::report(observation, plan).diagnosis;
-            writes.announce(Reason::FailoverBlocked, &diagnosis.to_string());
+            writes.announce(Reason::FailoverBlocked, &diagnosis.message().to_string());
         }
         store_observation(shared, observation, blocked);
     }
@@ -62,7 +62,7 @@ pub async fn report(shared: &Shared, executed: &Executed, state: &mut State) {
             reason = %plan.reason,
             steps = done.steps.join("; "),
             kind = "pass",
-            message = plan.message,
+            message = %plan.message,
         );
     }
     shared.health.metrics.pass(plan.reason);

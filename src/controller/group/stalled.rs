@@ -26,7 +26,7 @@ pub async fn refused(
     why: &str,
     errors: &mut ErrorEvents,
 ) {
-    let status = status::refused(object, reason, why, shared.wall());
+    let status = status::refused(object, reason, &why.into(), shared.wall());
     show(shared, object, &status.conditions);
     if let Err(error) = shared.kube.status(object, &status).await {
         errors.failed(shared, object, UNWRITTEN, &error);

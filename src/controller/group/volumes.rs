@@ -9,7 +9,7 @@ use crate::{
         volumes::{is_expendable, names, with_wrong_owner},
     },
     k8s::{Error, Kube},
-    model::{Group, Mode, ReplicaName, claim},
+    model::{Group, Message, Mode, ReplicaName, claim},
     resources,
 };
 use std::time::Duration;
@@ -124,7 +124,7 @@ pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
     Ok(())
 }
 
-fn storage_changed(data: &str, log: &str, has_log: bool) -> String {
+fn storage_changed(data: &str, log: &str, has_log: bool) -> Message {
     let (fact, with) = match has_log {
         true => {
             (format!("PVC {log} holds transaction logs, but the spec has no storage.log"), "with")
@@ -133,8 +133,11 @@ fn storage_changed(data: &str, log: &str, has_log: bool) -> String {
             (format!("the spec has storage.log, but PVC {data} has no {log} beside it"), "without")
         }
     };
-    format!(
-        "{fact}. To fix: delete the group, and apply it {with} storage.log; or, if another replica \
-         has its data, delete {data}"
+    Message::with_remedy(
+        fact,
+        format!(
+            "delete the group, and apply it {with} storage.log; or, if another replica has its \
+             data, delete {data}"
+        ),
     )
 }

@@ -4,7 +4,7 @@ use crate::{
     controller::connect::{access::named, tls},
     k8s::{Data, Kube},
     model::{
-        Group,
+        Group, Message,
         managed::{Hidden, ManagedSecrets, RouteTo, ServerScript, Versioned},
     },
     resources,
@@ -59,7 +59,7 @@ pub async fn read(
         let remedy = "add spec.readOnlyRouting.address to spec.tls.names, or to your certificate";
         let check = |data: &Data, _| {
             tls::check(data, [host.clone()].into_iter(), wall)
-                .map_err(|why| format!("{why}. To fix: {remedy}"))
+                .map_err(|why| Message::with_remedy(why, remedy))
         };
         all.address =
             Some(one(kube, group, &resources::server_secret_name(group), &[], check).await?);
@@ -67,9 +67,9 @@ pub async fn read(
     if let Some(name) = of_import {
         all.imported = Some(match named(kube, group, &name, &[]).await.ok()? {
             Ok((data, _)) => {
-                imported::decode(&data).map_err(|why| format!("in Secret {name}, {why}"))
+                imported::decode(&data).map_err(|why| why.prefixed(format!("in Secret {name}, ")))
             }
-            Err(why) => Err(format!("{why}. To fix: {}", imported::REMEDY)),
+            Err(why) => Err(Message::with_remedy(why, imported::REMEDY)),
         });
     }
     Some(all)
@@ -81,14 +81,14 @@ async fn one<T>(
     group: &Group,
     name: &str,
     keys: &[&str],
-    parse: impl FnOnce(&Data, String) -> Result<T, String>,
-) -> Option<Result<T, String>> {
+    parse: impl FnOnce(&Data, String) -> Result<T, Message>,
+) -> Option<Result<T, Message>> {
     Some(match named(kube, group, name, keys).await.ok()? {
         Ok((data, version)) => {
-            parse(&data, version).map_err(|why| format!("in Secret {name}, {why}"))
+            parse(&data, version).map_err(|why| why.prefixed(format!("in Secret {name}, ")))
         }
-        Err(why) if keys.is_empty() => Err(format!("{why}. To fix: create it")),
-        Err(why) => Err(format!("{why}. To fix: give it the keys {}", keys.join(", "))),
+        Err(why) if keys.is_empty() => Err(Message::with_remedy(why, "create it")),
+        Err(why) => Err(Message::with_remedy(why, format!("give it the keys {}", keys.join(", ")))),
     })
 }
 
@@ -97,17 +97,21 @@ fn value<'a>(data: &'a Data, key: &str) -> &'a [u8] {
 }
 
 /// An error names only the line, which may hold a password.
-fn parse_script(file: &str, bytes: &[u8]) -> Result<ServerScript, String> {
+fn parse_script(file: &str, bytes: &[u8]) -> Result<ServerScript, Message> {
     let batches =
         script::batches(file, bytes, &mut script::Variables::default()).map_err(|faults| {
             let place = faults.first().map_or(file, |fault| &fault.place);
-            format!(
-                "{place} cannot be read. To fix: check its quotes, comments and sqlcmd variables"
+            Message::with_remedy(
+                format!("{place} cannot be read"),
+                "check its quotes, comments and sqlcmd variables",
             )
         })?;
     if batches.iter().map(|it| it.text.len() * it.times as usize).sum::<usize>() > MAX_SCRIPT_BYTES
     {
-        return Err(format!("{file} repeats too much by GO with a count. To fix: use a loop"));
+        return Err(Message::with_remedy(
+            format!("{file} repeats too much by GO with a count"),
+            "use a loop",
+        ));
     }
     let repeated = batches.into_iter().flat_map(|it| repeat_n(it.text, it.times as usize));
     Ok(Versioned {
@@ -124,7 +128,7 @@ mod tests {
     fn a_server_script_knows_the_rules_of_sqlcmd_and_no_others() {
         let batches = |text: &str| {
             let script = parse_script("a.sql", text.as_bytes())?;
-            Ok::<_, String>(Vec::from_iter(
+            Ok::<_, Message>(Vec::from_iter(
                 script.content.iter().map(|it| it.reveal().trim().to_owned()),
             ))
         };
@@ -136,7 +140,7 @@ mod tests {
             assert_eq!(batches(text), Ok(vec![text.into()]));
         }
         assert_eq!(batches(":setvar a 1\nPRINT $(a)\nGO 2"), Ok(vec!["PRINT 1".into(); 2]));
-        assert!(batches("PRINT $(a)").is_err_and(|it| it.starts_with("a.sql:1 ")));
+        assert!(batches("PRINT $(a)").is_err_and(|why| why.cause().starts_with("a.sql:1 ")));
         assert!(batches(&format!("{}\nGO 10000", "x".repeat(999))).is_err());
     }
 }

@@ -18,6 +18,7 @@ use crate::{
         distributed::LinkStep,
         observation::Work,
         reason::Severity,
+        step::RestoredStep,
         upgrade::{Action, Plan, Reason},
     },
     k8s::{self, text},
@@ -55,12 +56,9 @@ impl Executable for Action {
     fn work(&self) -> Option<Work> {
         match self {
             Self::StartTransfer(_) => Some(Work::StartJob(JobKind::Restore)),
-            Self::Sql(
-                _,
-                LinkStep::RecoverTransferred { copy, .. }
-                | LinkStep::AddTransferred { copy }
-                | LinkStep::JoinTransferred { copy },
-            ) => Some(Work::JoinRestored(copy.database.clone())),
+            Self::Sql(_, LinkStep::Restored { copy, step }) if step.proof().is_none() => {
+                Some(Work::JoinRestored(copy.database.clone()))
+            }
             _ => None,
         }
     }
@@ -85,7 +83,7 @@ const fn may_back_off(step: &Action) -> bool {
                     | LinkStep::Discard { .. }
                     | LinkStep::TakeOutCopy { .. }
                     | LinkStep::DropLentCopy { .. }
-                    | LinkStep::DropTransferred { .. }
+                    | LinkStep::Restored { step: RestoredStep::DropRestored(_), .. }
                     | LinkStep::DropRunner { .. }
             )
     )

@@ -39,10 +39,10 @@ pub async fn report(
         object.status.as_ref().and_then(|status| find(&status.conditions, ConditionType::Ready));
     let is_shown = ready.is_some_and(|ready| ready.reason == plan.reason.as_str());
     if plan.reason.has(Effect::Announced) && is_new && !is_shown {
-        shared.announce(object, warns, plan.reason, &plan.message);
+        shared.announce(object, warns, plan.reason, &plan.message.to_string());
     }
     let record = spec::record_of(object).ok().flatten();
-    let failing = warnings::failing(&state.failures.all());
+    let failing = warnings::failing(&state.failures.all()).map(|why| why.to_string());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
     let writers_wait = record.as_ref().is_some_and(|record| record.step.is_read_only());
     if !writers_wait || state.written_at.is_none_or(|at| at.elapsed() >= READ_ONLY_STATUS_INTERVAL)
@@ -66,7 +66,7 @@ pub async fn report(
     if !done.steps.is_empty() || is_new {
         let step = plan.upgrade_step(observation.record.as_ref());
         let steps = done.steps.join("; ");
-        tracing::info!(namespace, upgrade, %step, reason = %plan.reason, steps, kind = "pass", message = plan.message);
+        tracing::info!(namespace, upgrade, %step, reason = %plan.reason, steps, kind = "pass", message = %plan.message);
     }
 }
 

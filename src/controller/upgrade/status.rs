@@ -42,8 +42,9 @@ pub fn status(
     let step = UpgradeStep::of(record);
     let own = record.filter(|record| record.cutover.leader().is_none());
     let left = record.and_then(|record| left_behind::in_words(observation, record));
+    let of_plan = plan.message.to_string();
     let sentences =
-        [plan.message.as_str()].into_iter().chain(left.as_deref()).chain(besides.iter().copied());
+        [of_plan.as_str()].into_iter().chain(left.as_deref()).chain(besides.iter().copied());
     let message =
         sentences.map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join("; ");
     let mut status = RollingUpgradeStatus {

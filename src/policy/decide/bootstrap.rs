@@ -12,7 +12,7 @@ use super::{
     observation::{Probe, Unasked},
     timing::{BUSY_POLL_INTERVAL, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL},
 };
-use crate::model::{ReplicaName, Role};
+use crate::model::{Message, ReplicaName, Role};
 
 /// Decides for a group of which no instance has stored a record. An existing group gets one
 /// first; otherwise the group is set up from scratch.
@@ -115,9 +115,11 @@ fn found(observation: &Observation) -> Option<Plan> {
         let record = Election::first(first.clone(), observation.at);
         return Some(Plan::new(Reason::CreatingGroup, message).record(record).recheck_now());
     }
-    let message = "the instances have a group, but the status has no election record and no \
-                   primary has a majority. To fix: start the missing replicas, or promote one \
-                   manually";
+    let message = Message::with_remedy(
+        "the instances have a group, but the status has no election record and no primary has a \
+         majority",
+        "start the missing replicas, or promote one manually",
+    );
     Some(Plan::new(Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL))
 }
 
@@ -155,10 +157,9 @@ pub fn first_steps(view: &View<'_>) -> Plan {
             .wave([Step::CreateGroup { replica: primary.clone(), members }])
             .recheck(BUSY_POLL_INTERVAL);
     }
-    let message = format!(
-        "the first primary, {primary}, got a new volume before setup finished; {}. To fix: delete \
-         the group and its empty volumes, then reapply it",
-        view.count_in_words()
-    );
+    let message = view
+        .count_in_words()
+        .prefixed(format!("the first primary, {primary}, got a new volume before setup finished; "))
+        .with_advice("delete the group and its empty volumes, then reapply it");
     housekeeping::waiting(view, Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL)
 }

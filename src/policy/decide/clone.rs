@@ -143,8 +143,8 @@ fn working(from: &str, what: &str) -> Plan {
 
 fn stalled(from: &str, why: &str) -> Plan {
     let remedy = "restore all volumes from one snapshot, or restore the group from backups";
-    Plan { reason: Reason::CloneIncomplete, ..working(from, &format!("{why}. To fix: {remedy}")) }
-        .recheck(STEADY_POLL_INTERVAL)
+    let message = working(from, why).message.with_advice(remedy);
+    Plan::new(Reason::CloneIncomplete, message).recheck(STEADY_POLL_INTERVAL)
 }
 
 /// Waits for every instance: a silent one may have the newest data, or the group's own.

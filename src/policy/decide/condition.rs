@@ -1,7 +1,7 @@
 //! A condition, as the rules find it.
 
 use super::Reason;
-use crate::model::condition::ConditionType;
+use crate::model::{Message, condition::ConditionType};
 
 /// A condition in the status. Some conditions are present only while they are True.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,8 +10,7 @@ pub struct Condition {
     /// `None`: nobody knows.
     pub status: Option<bool>,
     pub reason: Reason,
-    /// One sentence.
-    pub message: String,
+    pub message: Message,
 }
 
 impl Condition {
@@ -19,8 +18,8 @@ impl Condition {
     pub(super) fn new(
         kind: ConditionType,
         good: Reason,
-        (reason, message): (Reason, String),
+        (reason, message): (Reason, impl Into<Message>),
     ) -> Self {
-        Self { kind, status: Some(reason == good), reason, message }
+        Self { kind, status: Some(reason == good), reason, message: message.into() }
     }
 }

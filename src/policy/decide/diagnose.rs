@@ -7,7 +7,7 @@ use super::{
     timing::{BUSY_SILENCE_TIMEOUT, CONTAINER_START_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
 };
 use crate::model::{
-    FailoverMode, Mode, ReplicaName, Role, SequenceNumber,
+    FailoverMode, Message, Mode, ReplicaName, Role, SequenceNumber,
     quorum::{self, Quorum},
     version::parts,
 };
@@ -322,9 +322,14 @@ impl<'a> View<'a> {
     }
 
     /// `orders-1, orders-2 are unreachable since ..: ..`
-    pub fn silence_in_words(&self, names: &[&ReplicaName], error: Option<&str>) -> String {
+    pub fn silence_in_words(&self, names: &[&ReplicaName], error: Option<&str>) -> Message {
         let verb = if names.len() > 1 { "are" } else { "is" };
-        format!("{} {verb} {}", list(names).unwrap_or_default(), self.unreachable(names, error))
+        let cause = format!(
+            "{} {verb} {}",
+            list(names).unwrap_or_default(),
+            self.unreachable(names, error)
+        );
+        Message::from(cause).about(names.iter().copied())
     }
 
     /// The time is left out if the error has one.
@@ -492,7 +497,7 @@ impl<'a> View<'a> {
 
     /// A summary such as `1 of 2 sequence numbers seen (orders-1 at 1:7); missing: orders-2
     /// (unreachable since ..)`.
-    pub fn count_in_words(&self) -> String {
+    pub fn count_in_words(&self) -> Message {
         let number = |name| Some(format!("{name} at {}", self.member(name)?.number));
         let seen: Vec<_> = self.voting().into_iter().filter_map(number).collect();
         let need = self.need();
@@ -501,7 +506,8 @@ impl<'a> View<'a> {
         let missing = self
             .missing_in_words()
             .map_or_else(String::new, |missing| format!("; missing: {missing}"));
-        format!("{}{of} sequence numbers seen{which}{missing}", seen.len())
+        let cause = format!("{}{of} sequence numbers seen{which}{missing}", seen.len());
+        Message::from(cause).about(self.missing().keys())
     }
 }
 

@@ -9,6 +9,7 @@ use super::{
     observation::{ClaimFacts, JobState, LargeLog},
 };
 use crate::model::{
+    Message,
     backup::{BackupReport, JobOutcome},
     backup_spec::JobKind,
     claim::{self, Claim, Resize},
@@ -146,20 +147,20 @@ fn in_units(bytes: u64) -> String {
 }
 
 /// They name no figure that changes all the time, which would change the status, too.
-pub fn warnings(observation: &Observation) -> Vec<(Reason, String)> {
+pub fn warnings(observation: &Observation) -> Vec<(Reason, Message)> {
     let all = claim::all(&observation.group);
     let logs = observation.space.large_logs.iter().find_map(|log| stuck(observation, log));
     let found = [
         (Reason::VolumeNearMaximum, near_maximum(observation, &all)),
         (Reason::VolumeShared, shared(observation, &all)),
-        (Reason::VolumePending, pending(observation, &all)),
+        (Reason::VolumePending, pending(observation, &all).map(Message::from)),
         (Reason::VolumeLargerThanSpec, larger(observation, &all)),
         (Reason::LogNotTruncated, logs),
     ];
     found.into_iter().filter_map(|(reason, message)| Some((reason, message?))).collect()
 }
 
-fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<Message> {
     let is_near = |claim: &&Claim<'_>| {
         claim.max_size.is_some_and(|max| {
             used(observation, claim, all) > bytes(max) / 100 * NEAR_MAXIMUM_PERCENT
@@ -167,20 +168,25 @@ fn near_maximum(observation: &Observation, all: &[Claim<'_>]) -> Option<String> 
     };
     let claim = all.iter().find(is_near)?;
     let field = if claim.volume == claim::LOG { "storage.log.maxSize" } else { "storage.maxSize" };
-    Some(format!(
-        "PVC {} needs more than {NEAR_MAXIMUM_PERCENT} % of its maximum of {}, and writes stop \
-         when that is full. To fix: raise {field}, or free space",
-        claim.name, claim.max_size?
+    Some(Message::with_remedy(
+        format!(
+            "PVC {} needs more than {NEAR_MAXIMUM_PERCENT} % of its maximum of {}, and writes stop \
+             when that is full",
+            claim.name, claim.max_size?
+        ),
+        format!("raise {field}, or free space"),
     ))
 }
 
-fn shared(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+fn shared(observation: &Observation, all: &[Claim<'_>]) -> Option<Message> {
     let claim = all.iter().find(|claim| is_on_shared_disk(observation, claim))?;
-    Some(format!(
-        "PVC {} is on a disk that is much larger than the claim and may hold other data, so it \
-         does not grow by itself. To fix: remove maxSize and watch the disk, or use a storage class \
-         with one disk for each volume",
-        claim.name
+    Some(Message::with_remedy(
+        format!(
+            "PVC {} is on a disk that is much larger than the claim and may hold other data, so it \
+             does not grow by itself",
+            claim.name
+        ),
+        "remove maxSize and watch the disk, or use a storage class with one disk for each volume",
     ))
 }
 
@@ -222,23 +228,26 @@ fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
     ))
 }
 
-fn larger(observation: &Observation, all: &[Claim<'_>]) -> Option<String> {
+fn larger(observation: &Observation, all: &[Claim<'_>]) -> Option<Message> {
     all.iter().find_map(|claim| {
         let facts = facts(observation, claim)?;
         let allowed = claim.max_size.unwrap_or(claim.size);
         let has =
             facts.requested.filter(|it| *it > bytes(allowed) && facts.capacity >= Some(*it))?;
-        Some(format!(
-            "PVC {} has {}, but the spec allows {allowed}: volumes cannot shrink, and a rebuilt \
-             replica may get a smaller one. To fix: raise size or maxSize in spec.storage",
-            claim.name,
-            in_units(has)
+        Some(Message::with_remedy(
+            format!(
+                "PVC {} has {}, but the spec allows {allowed}: volumes cannot shrink, and a \
+                 rebuilt replica may get a smaller one",
+                claim.name,
+                in_units(has)
+            ),
+            "raise size or maxSize in spec.storage",
         ))
     })
 }
 
 /// Every log waits for its next backup, so that counts only if it is late.
-fn stuck(observation: &Observation, log: &LargeLog) -> Option<String> {
+fn stuck(observation: &Observation, log: &LargeLog) -> Option<Message> {
     let interval =
         observation.backup_spec().map_or(USUAL_LOG_INTERVAL, |it| it.policy.log_interval);
     let (cause, remedy) = match log.waits_for.as_str() {
@@ -259,9 +268,11 @@ fn stuck(observation: &Observation, log: &LargeLog) -> Option<String> {
         "REPLICATION" => ("change data capture or replication has not read it", "start that job"),
         _ => return None,
     };
-    Some(format!(
-        "the log of {} takes more than a tenth of its volume, and grows because {cause} ({}). To \
-         fix: {remedy}",
-        log.database, log.waits_for
+    Some(Message::with_remedy(
+        format!(
+            "the log of {} takes more than a tenth of its volume, and grows because {cause} ({})",
+            log.database, log.waits_for
+        ),
+        remedy,
     ))
 }

@@ -14,7 +14,7 @@ use super::{
     twin, volumes,
 };
 use crate::model::{
-    FenceState, ReplicaName,
+    FenceState, Message, ReplicaName,
     hibernation::{
         Hibernation,
         HibernationPhase::{
@@ -40,7 +40,7 @@ pub enum HibernationMove {
     /// Hibernation has a plan of its own.
     Acts(Plan),
     /// The group runs as usual, and hibernation waits for this.
-    Waits(Reason, String),
+    Waits(Reason, Message),
     /// The group runs as usual, with reason `Waking`.
     Wakes,
     Nothing,
@@ -61,7 +61,7 @@ pub fn next(observation: &Observation) -> HibernationMove {
         }
         (true, None) => match obstacle(observation) {
             Some((reason, why)) => {
-                let message = format!("hibernation waits, and the group keeps running: {why}");
+                let message = why.prefixed("hibernation waits, and the group keeps running: ");
                 return Waits(reason, message);
             }
             None => enter(BlockingWrites, Reason::Hibernating, "blocking writes"),
@@ -70,14 +70,14 @@ pub fn next(observation: &Observation) -> HibernationMove {
             enter(Waking, Reason::Waking, "starting the pods again, because a PVC is being deleted")
         }
         (true, Some(BackingUp | SecondariesStopped)) if observation.claims.is_none() => {
-            Plan::new(waiting(observation), volumes::UNREAD)
+            Plan::new(waiting(observation), volumes::unread())
         }
         (true, Some(BlockingWrites)) => return block_writes(observation),
         (true, Some(BackingUp)) => match without_backup(observation) {
             Some((_, why)) => {
-                let message = format!(
-                    "writes are blocked, and the last log backup is not complete: {why}; to serve again, remove spec.hibernate"
-                );
+                let message = why
+                    .prefixed("writes are blocked, and the last log backup is not complete: ")
+                    .with_advice("to serve again, remove spec.hibernate");
                 return Waits(waiting(observation), message);
             }
             None => enter(SecondariesStopped, Reason::Hibernating, "stopping the secondaries"),
@@ -130,21 +130,23 @@ fn waiting(observation: &Observation) -> Reason {
 }
 
 /// Why hibernation cannot begin.
-fn obstacle(observation: &Observation) -> Option<(Reason, String)> {
-    let unread = observation.claims.is_none().then(|| volumes::UNREAD.into());
+fn obstacle(observation: &Observation) -> Option<(Reason, Message)> {
+    let unread = observation.claims.is_none().then(volumes::unread);
     if let Some(why) = volumes::terminating(observation).or(unread) {
         return Some((Reason::HibernationBlocked, why));
     }
     if twin::is_involved(observation) {
-        let why = "without its twin, a leader's log grows until its volume is full. To fix: \
-                   remove spec.twin from both groups, or spec.hibernate";
-        return Some((Reason::HibernationBlocked, why.into()));
+        let why = Message::with_remedy(
+            "without its twin, a leader's log grows until its volume is full",
+            "remove spec.twin from both groups, or spec.hibernate",
+        );
+        return Some((Reason::HibernationBlocked, why));
     }
     if let Some(upgrade) = &observation.upgrade
         && upgrade.fence.as_ref().is_none_or(|fence| fence.state != FenceState::Kept)
     {
         let why = format!("RollingUpgrade {} has not ended", upgrade.name);
-        return Some((Reason::Hibernating, why));
+        return Some((Reason::Hibernating, why.into()));
     }
     // All pods wake with the same settings, and none can go back to an older version.
     let pods = || observation.wanted().map(|(_, replica)| &replica.pod);
@@ -155,7 +157,7 @@ fn obstacle(observation: &Observation) -> Option<(Reason, String)> {
 }
 
 /// Why the store is not known to have the log.
-fn without_backup(observation: &Observation) -> Option<(Reason, String)> {
+fn without_backup(observation: &Observation) -> Option<(Reason, Message)> {
     observation.backup_spec().filter(|_| !observation.known_databases.is_empty())?;
     match recoverable::condition(observation) {
         Some((backup::Reason::Continuous, _)) => None,
@@ -164,7 +166,7 @@ fn without_backup(observation: &Observation) -> Option<(Reason, String)> {
         }
         Some((_, why)) => Some((
             Reason::HibernationBlocked,
-            format!("{why}; to stop without a backup, remove spec.backup"),
+            why.with_advice("to stop without a backup, remove spec.backup"),
         )),
     }
 }

@@ -11,7 +11,7 @@ use super::{
     observation::VersionState,
     timing::LOG_INTERVAL,
 };
-use crate::model::{GroupName, GroupRole, ReplicaName};
+use crate::model::{GroupName, GroupRole, Message, ReplicaName};
 use std::collections::BTreeSet;
 
 /// The plan for a group that may not start with the volumes of `candidates` yet. `None`: nothing
@@ -36,9 +36,9 @@ pub fn hold(
     let volumes = format!("the volumes hold the state of {}", about(own));
     let go_on = format!("set spec.serverObjects.reinstate to {order}");
     let blocked = |evidence: String, remedy: &str| {
-        let message = format!(
-            "{volumes}, but {evidence}; no replica is promoted. To fix: {remedy}; or, to start \
-             without the later commits, {go_on}"
+        let message = Message::with_remedy(
+            format!("{volumes}, but {evidence}; no replica is promoted"),
+            format!("{remedy}; or, to start without the later commits, {go_on}"),
         );
         Some(Plan::new(Reason::LaterCommits, message))
     };

@@ -52,6 +52,7 @@ pub use plan::Plan;
 pub use reason::Reason;
 pub use step::Step;
 
+use crate::model::Message;
 use common_parts::{COMMON_PARTS, PartInput, PlanningState};
 use diagnose::View;
 use failover::{counting, detect, forced, promote};
@@ -70,7 +71,7 @@ pub fn decide(observation: &Observation) -> Plan {
 }
 
 /// The plan for a group that has never served, after Kubernetes has refused one of its objects.
-pub fn decide_refused(observation: &Observation, reason: Reason, message: String) -> Plan {
+pub fn decide_refused(observation: &Observation, reason: Reason, message: Message) -> Plan {
     let own = OwnVolumes::new(observation);
     with_common_parts(observation, &own, PlanningState::Refused, Plan::new(reason, message))
 }
@@ -123,7 +124,7 @@ fn withhold_losing_restarts(observation: &Observation, mut plan: Plan) -> Plan {
         "{held} waits: its PVC is being deleted, and may hold data that no other replica has; \
          save that data, then delete the pod"
     );
-    let finding = Finding::Before(plan.reason, message);
+    let finding = Finding::Before(plan.reason, message.into());
     plan.with(Addition::finding(finding))
 }
 

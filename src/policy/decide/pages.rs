@@ -6,7 +6,7 @@ use super::{
     diagnose::list,
     observation::{PageCounts, Pages},
 };
-use crate::model::ReplicaName;
+use crate::model::{Message, ReplicaName};
 
 /// How good a replica's volume is known to be, the best first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +50,7 @@ pub fn unclean(observation: &Observation) -> Vec<&ReplicaName> {
     names
 }
 
-pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
+pub fn problem(observation: &Observation) -> Option<(Reason, Message)> {
     let names = unclean(observation);
     let reason = match is_damaged(observation, names.first()?) {
         true => Reason::PagesDamaged,
@@ -66,12 +66,12 @@ pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
     let copies = list(copies.take(10))?;
     Some((
         reason,
-        format!("SQL Server has found damaged pages, so a disk may be failing: {copies}"),
+        format!("SQL Server has found damaged pages, so a disk may be failing: {copies}").into(),
     ))
 }
 
 /// Condition `PagesIntact`.
-pub fn condition(observation: &Observation) -> (Option<bool>, Reason, String) {
+pub fn condition(observation: &Observation) -> (Option<bool>, Reason, Message) {
     if let Some((reason, message)) = problem(observation) {
         return (Some(false), reason, message);
     }
@@ -82,13 +82,13 @@ pub fn condition(observation: &Observation) -> (Option<bool>, Reason, String) {
             Some(Ok(_)) => {}
             Some(Err(why)) => {
                 let message = format!("reading the suspect pages of {name} fails: {why}");
-                return (None, Reason::ReadFails, message);
+                return (None, Reason::ReadFails, message.into());
             }
             None => unread.push(name),
         }
     }
     match list(unread) {
-        Some(names) => (None, Reason::NotRead, format!("not read yet: {names}")),
+        Some(names) => (None, Reason::NotRead, format!("not read yet: {names}").into()),
         None => (Some(true), Reason::Healthy, "no replica has reported a damaged page".into()),
     }
 }

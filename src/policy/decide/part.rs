@@ -2,7 +2,7 @@
 //! that the plan and condition `Ready` come from the same facts. No part changes another's steps.
 
 use super::{Plan, Reason, Step};
-use crate::model::diagnosis::ALSO;
+use crate::model::Message;
 use std::time::Duration;
 
 /// The waves of the chain while a primary serves. A wave begins once all earlier ones have
@@ -49,7 +49,7 @@ pub struct PartPlan {
     /// Steps for lanes that are repeated from time to time, or may keep failing. They do not bring
     /// the next reconcile forward.
     pub retries: Vec<Step>,
-    pub waits: Vec<(Concern, Reason, String)>,
+    pub waits: Vec<(Concern, Reason, Message)>,
 }
 
 impl PartPlan {
@@ -73,14 +73,20 @@ impl PartPlan {
     pub fn waits(
         mut self,
         concern: Concern,
-        found: impl IntoIterator<Item = (Reason, String)>,
+        found: impl IntoIterator<Item = (Reason, impl Into<Message>)>,
     ) -> Self {
-        self.waits.extend(found.into_iter().map(|(reason, message)| (concern, reason, message)));
+        self.waits
+            .extend(found.into_iter().map(|(reason, message)| (concern, reason, message.into())));
         self
     }
 
     #[must_use]
-    pub fn waits_as(self, concern: Concern, reason: Reason, message: Option<String>) -> Self {
+    pub fn waits_as(
+        self,
+        concern: Concern,
+        reason: Reason,
+        message: Option<impl Into<Message>>,
+    ) -> Self {
         self.waits(concern, message.map(|message| (reason, message)))
     }
 }
@@ -89,11 +95,11 @@ impl PartPlan {
 #[derive(Debug)]
 pub enum Finding {
     /// The cause of the condition, which replaces its reason and message.
-    Instead(Reason, String),
+    Instead(Reason, Message),
     /// A more urgent problem. The condition takes this reason, and names both problems.
-    Before(Reason, String),
+    Before(Reason, Message),
     /// A less urgent problem, which the message names last.
-    After(String),
+    After(Message),
 }
 
 /// The result of a part that runs once the group's condition is known.
@@ -116,8 +122,8 @@ impl Addition {
     }
 
     /// An addition that replaces the condition's reason and message.
-    pub fn instead(reason: Reason, message: String) -> Self {
-        Self::finding(Finding::Instead(reason, message))
+    pub fn instead(reason: Reason, message: impl Into<Message>) -> Self {
+        Self::finding(Finding::Instead(reason, message.into()))
     }
 }
 
@@ -131,20 +137,12 @@ impl Plan {
             }
             Some(Finding::Before(reason, message)) => {
                 self.reason = reason;
-                self.message = both(&message, &self.message);
+                self.message = message.and(self.message);
             }
-            Some(Finding::After(message)) => self.message = both(&self.message, &message),
+            Some(Finding::After(message)) => self.message = self.message.and(message),
             None => {}
         }
         self.recheck = self.recheck.min(recheck.unwrap_or(Duration::MAX));
         self.in_lanes(steps)
     }
-}
-
-/// One message about two problems.
-fn both(first: &str, second: &str) -> String {
-    if first.is_empty() || second.is_empty() {
-        return format!("{first}{second}");
-    }
-    format!("{first}{ALSO}{second}")
 }

@@ -4,6 +4,7 @@ use super::{
     Election, Reason, Step,
     lane::{Lane, Needs, PlanStep},
 };
+use crate::model::Message;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -17,9 +18,8 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Plan<S = Step, R = Reason> {
     pub reason: R,
-    /// One sentence with numbers: what is missing, since when, and what a user can do. Empty if all
-    /// is well.
-    pub message: String,
+    /// What is missing, since when, and what a user can do. Empty if all is well.
+    pub message: Message,
     #[serde(rename = "waves")]
     pub chain: Vec<Vec<S>>,
     pub lanes: Vec<Lane<S>>,
@@ -29,7 +29,7 @@ pub struct Plan<S = Step, R = Reason> {
 
 impl<S, R> Plan<S, R> {
     /// A plan without steps. The next reconcile follows after one second.
-    pub fn new(reason: R, message: impl Into<String>) -> Self {
+    pub fn new(reason: R, message: impl Into<Message>) -> Self {
         Self {
             reason,
             message: message.into(),
@@ -130,7 +130,7 @@ impl Plan {
     /// Adds a wave that creates an event with the reason and the message of the plan.
     #[must_use]
     pub fn announce(self) -> Self {
-        let event = Step::EmitEvent { reason: self.reason, message: self.message.clone() };
+        let event = Step::EmitEvent { reason: self.reason, message: self.message.to_string() };
         self.wave([event])
     }
 }

@@ -8,7 +8,7 @@ use super::{
     twin,
 };
 use crate::model::{
-    ReplicaName, Slot,
+    Message, ReplicaName, Slot,
     pause::MAX_REDO_QUEUE_KIB,
     status::{ProgressStatus, ServerActivity, time},
 };
@@ -49,29 +49,30 @@ pub fn status(observation: &Observation) -> Vec<ProgressStatus> {
     long.filter(|it| !it.lasting.is_zero()).take(MAX_STATUS_ENTRIES).map(entry).collect()
 }
 
-pub fn blocked_redo(observation: &Observation) -> Option<String> {
+pub fn blocked_redo(observation: &Observation) -> Option<Message> {
     let blocked = observation.progress.running.iter().filter(|it| it.is_blocked_redo());
     let name = |it: &WorkProgress| {
         Some(format!("{} on {}", it.subject.database.as_ref()?, it.subject.replica))
     };
-    Some(format!(
-        "redo of {} has stood still for more than a minute: its readers see old data, the primary's \
-         log grows, and a failover takes longer. To fix: end the session that blocks command DB \
-         STARTUP in sys.dm_exec_requests there",
-        list(blocked.filter_map(name).take(5))?
+    Some(Message::with_remedy(
+        format!(
+            "redo of {} has stood still for more than a minute: its readers see old data, the \
+             primary's log grows, and a failover takes longer",
+            list(blocked.filter_map(name).take(5))?
+        ),
+        "end the session that blocks command DB STARTUP in sys.dm_exec_requests there",
     ))
 }
 
 /// Says that the limit for lag keeps readers from every secondary.
-pub fn readers_locked_out(view: &View<'_>) -> Option<String> {
+pub fn readers_locked_out(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let limit = observation.group.secondary_max_lag?.as_secs();
     let is_known = observation.progress.primary.is_some() && observation.routed.readable.is_empty();
     let stale = view.synchronized_secondaries().filter(|name| is_known && is_too_stale(view, name));
-    Some(format!(
-        "Service -ro has no endpoint, because {} lag by more than {limit} s. To fix: send readers \
-         to -rw, or raise spec.secondaryMaxLagSeconds",
-        list(stale)?
+    Some(Message::with_remedy(
+        format!("Service -ro has no endpoint, because {} lag by more than {limit} s", list(stale)?),
+        "send readers to -rw, or raise spec.secondaryMaxLagSeconds",
     ))
 }
 

@@ -14,7 +14,7 @@ use super::{
         BUSY_POLL_INTERVAL, CONTAINER_START_TIMEOUT, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL,
     },
 };
-use crate::model::{ReplicaName, Role, quorum};
+use crate::model::{Message, ReplicaName, Role, quorum};
 use std::time::Duration;
 
 /// The settled records on the instances that answer.
@@ -170,11 +170,14 @@ fn two_groups(observation: &Observation) -> Option<Plan> {
         let last = last.map(|at| format!(", last written at about {}", utc(at)));
         format!("{} (group_id {id}{})", list(names).unwrap_or_default(), last.unwrap_or_default())
     });
-    let message = format!(
-        "the status has no election record, and the volumes belong to different availability \
-         groups: {}. To fix: save what you need from the volumes that do not belong here, then \
-         delete their PVCs and pods",
-        Vec::from_iter(in_words).join(" and ")
+    let message = Message::with_remedy(
+        format!(
+            "the status has no election record, and the volumes belong to different availability \
+             groups: {}",
+            Vec::from_iter(in_words).join(" and ")
+        ),
+        "save what you need from the volumes that do not belong here, then delete their PVCs and \
+         pods",
     );
     Some(Plan::new(Reason::CloneIncomplete, message).recheck(STEADY_POLL_INTERVAL))
 }
@@ -211,10 +214,15 @@ fn too_few(observation: &Observation, voices: u32, need: u32, epoch: u64) -> Pla
     if let Some(starting) = list(starting.map(|(name, _)| name)) {
         return waiting_for(&starting);
     }
-    let message = format!(
-        "the status has no election record; {voices} of {need} instances needed to restore it are \
-         reachable. To fix: start the missing replicas. Failing that, accept data loss with a \
-         Forced Failover that has spec.expectedEpoch {epoch}"
+    let message = Message::with_remedy(
+        format!(
+            "the status has no election record; {voices} of {need} instances needed to restore it \
+             are reachable"
+        ),
+        format!(
+            "start the missing replicas. Failing that, accept data loss with a Forced Failover \
+             that has spec.expectedEpoch {epoch}"
+        ),
     );
     Plan::new(Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL)
 }

@@ -2,7 +2,7 @@
 //! replica counts as down, and keeps its data.
 
 use super::{Observation, Reason, diagnose::list, observation::Probe, part::Finding};
-use crate::model::ReplicaName;
+use crate::model::{Message, ReplicaName};
 use std::borrow::Cow;
 
 /// An observation in which those replicas are silent.
@@ -32,10 +32,9 @@ impl<'a> OwnVolumes<'a> {
         if ![Reason::ReplicaDown, Reason::CannotConnect, Reason::ReplicasDiffer].contains(&reason) {
             return None;
         }
-        let message = format!(
-            "{}, but the group has its own data. To fix: save what you need from each such volume, \
-             then delete its PVCs and pod",
-            list(&self.strays)?
+        let message = Message::with_remedy(
+            format!("{}, but the group has its own data", list(&self.strays)?),
+            "save what you need from each such volume, then delete its PVCs and pod",
         );
         Some(Finding::Instead(Reason::CloneIncomplete, message))
     }

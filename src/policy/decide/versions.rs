@@ -10,7 +10,7 @@ use super::{
     observation::{OtherVersion, VersionState},
     role,
 };
-use crate::model::{GroupName, GroupRole, claim};
+use crate::model::{GroupName, GroupRole, Message, claim};
 
 /// The later version of which it is not known yet whether it has the users.
 pub fn awaited(observation: &Observation) -> Option<&OtherVersion> {
@@ -76,14 +76,14 @@ pub fn name_to_take(observation: &Observation) -> Option<(&GroupName, &OtherVers
 }
 
 /// What a person has to know about the other versions.
-pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
+pub fn problem(observation: &Observation) -> Option<(Reason, Message)> {
     if let Some(OtherVersion { name, .. }) = awaited(observation) {
         let message = format!(
             "this group takes no clients until AvailabilityGroup {name} has started and shows \
              whether an upgrade had moved them there. If {name} cannot start and never had the \
              users, delete it"
         );
-        return Some((Reason::NewVersionUnknown, message));
+        return Some((Reason::NewVersionUnknown, message.into()));
     }
     if role::of(observation) != GroupRole::Retired {
         return conflict(observation).map(|message| (Reason::NameTaken, message));
@@ -92,10 +92,12 @@ pub fn problem(observation: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::NewVersionLost, lost));
     }
     let online = observation.other_versions.iter().find(|it| is_online(it))?;
-    let message = format!(
-        "the users of this database are on AvailabilityGroup {}, so this group stays empty. To \
-         fix: delete it, or create it under another name",
-        online.name
+    let message = Message::with_remedy(
+        format!(
+            "the users of this database are on AvailabilityGroup {}, so this group stays empty",
+            online.name
+        ),
+        "delete it, or create it under another name",
     );
     let is_empty = observation.has_no_backups_to_restore() && withholds_databases(observation);
     is_empty.then_some((Reason::NameTaken, message))
@@ -114,17 +116,22 @@ pub fn later_with_data(observation: &Observation) -> Option<&OtherVersion> {
     (keeps_name(observation) && !is_chosen).then_some(later)
 }
 
-fn conflict(observation: &Observation) -> Option<String> {
-    Some(format!(
-        "this group has the clients, but refuses them, because AvailabilityGroup {0} is a later \
-         version with data. To fix: save what only this group has, and delete it, so that {0} gets \
-         them; or, if {0} was given up, delete that",
-        later_with_data(observation)?.name
+fn conflict(observation: &Observation) -> Option<Message> {
+    let later = &later_with_data(observation)?.name;
+    Some(Message::with_remedy(
+        format!(
+            "this group has the clients, but refuses them, because AvailabilityGroup {later} is a \
+             later version with data"
+        ),
+        format!(
+            "save what only this group has, and delete it, so that {later} gets them; or, if \
+             {later} was given up, delete that"
+        ),
     ))
 }
 
 /// The message of a retired group when no version has the users.
-fn lost(observation: &Observation) -> Option<String> {
+fn lost(observation: &Observation) -> Option<Message> {
     let others = &observation.other_versions;
     if !others.iter().all(|it| matches!(it.state, VersionState::Deleted | VersionState::Empty)) {
         return None;
@@ -145,7 +152,7 @@ fn lost(observation: &Observation) -> Option<String> {
             "apply the manifest of that group".into(),
         ),
     };
-    Some(format!("{fact}. To fix: {remedy}; or {}", way_back(observation)?))
+    Some(Message::with_remedy(fact, format!("{remedy}; or {}", way_back(observation)?)))
 }
 
 /// How a person opens a retired group again.

@@ -9,11 +9,14 @@ use super::{
     reason::Effect,
     timing::CONTAINER_START_TIMEOUT,
 };
-use crate::model::{Mode, ReplicaName, claim};
+use crate::model::{Message, Mode, ReplicaName, claim};
 
 pub const KIND: &str = "PersistentVolumeClaim";
-pub const UNREAD: &str = "the group's PVCs cannot be listed. To fix: apply the ClusterRole for \
-    this operator version, or check the API server";
+
+pub fn unread() -> Message {
+    let remedy = "apply the ClusterRole for this operator version, or check the API server";
+    Message::with_remedy("the group's PVCs cannot be listed", remedy)
+}
 
 /// A claim whose name is that of a volume of this group.
 struct ReplicaClaim<'a> {
@@ -46,11 +49,11 @@ pub fn names(observation: &Observation, replica: &ReplicaName) -> Vec<String> {
 }
 
 /// What is wrong with the claims, the most severe first.
-pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
+pub fn problems(observation: &Observation) -> Vec<(Reason, Message)> {
     let all = [
         (Reason::VolumeTerminating, terminating(observation)),
         (Reason::VolumeMissing, missing(observation)),
-        (Reason::LogVolumeLost, lost_logs(observation)),
+        (Reason::LogVolumeLost, lost_logs(observation).map(Message::from)),
         (Reason::VolumeNotRetained, not_retained(observation)),
         (Reason::VolumeOwnerDiffers, other_owners(observation)),
         (Reason::VolumeLeftOver, left_over(observation)),
@@ -59,22 +62,22 @@ pub fn problems(observation: &Observation) -> Vec<(Reason, String)> {
 }
 
 /// The problem that puts data at risk, has lost some, or would hide that.
-pub fn risk(observation: &Observation) -> Option<(Reason, String)> {
+pub fn risk(observation: &Observation) -> Option<(Reason, Message)> {
     if observation.claims.is_none() && observation.unwatched.contains_key(KIND) {
-        return Some((Reason::NotWatched, UNREAD.into()));
+        return Some((Reason::NotWatched, unread()));
     }
     problems(observation).into_iter().find(|(reason, _)| !reason.has(Effect::Advisory))
 }
 
 /// Names the claims of replicas that are being deleted.
-pub fn terminating(observation: &Observation) -> Option<String> {
+pub fn terminating(observation: &Observation) -> Option<Message> {
     let all = claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some());
     let names = list(all.map(|it| it.name))?;
     let cause = format!("PVCs are being deleted, and each is lost when its pod ends: {names}");
     let group = &observation.group;
     // A restart would leave a replica with half of its files.
     if !losing_some_claims(observation).is_empty() && group.synchronous() >= 2 && !group.paused {
-        return Some(format!("{cause}; delete no pod"));
+        return Some(format!("{cause}; delete no pod").into());
     }
     let restart = format!(
         "run kubectl quorate restart {}, which reseeds one replica at a time on a new volume",
@@ -87,7 +90,7 @@ pub fn terminating(observation: &Observation) -> Option<String> {
     } else {
         restart
     };
-    Some(format!("{cause}. To fix: delete no pod; {remedy}"))
+    Some(Message::with_remedy(cause, format!("delete no pod; {remedy}")))
 }
 
 /// The replicas whose claims are being deleted, if one of them would keep another claim.
@@ -119,7 +122,7 @@ pub fn holds_pods(observation: &Observation) -> bool {
 }
 
 /// A replica that has never started has no claims yet. The record does not list asynchronous ones.
-fn missing(observation: &Observation) -> Option<String> {
+fn missing(observation: &Observation) -> Option<Message> {
     let claims = observation.claims.as_ref()?;
     let record = observation.record.as_ref().filter(|_| observation.has_served())?;
     let has_started = |name: &ReplicaName, replica: &Replica| {
@@ -143,9 +146,12 @@ fn missing(observation: &Observation) -> Option<String> {
             true => "let the group run, which reseeds that replica from the others",
             false => "delete the group, and apply it again with spec.restoreFrom",
         };
-    Some(format!(
-        "PVCs do not exist: {missing}. To fix: if their volumes are left, create the PVCs again \
-         with spec.volumeName; otherwise {remedy}"
+    Some(Message::with_remedy(
+        format!("PVCs do not exist: {missing}"),
+        format!(
+            "if their volumes are left, create the PVCs again with spec.volumeName; otherwise \
+             {remedy}"
+        ),
     ))
 }
 
@@ -166,28 +172,32 @@ pub fn with_wrong_owner(observation: &Observation) -> impl Iterator<Item = (&str
         .map(|it| (it.name, it.mode))
 }
 
-fn not_retained(observation: &Observation) -> Option<String> {
+fn not_retained(observation: &Observation) -> Option<Message> {
     let names = list(with_wrong_owner(observation).map(|(name, _)| name))?;
     (!observation.group.pods.delete_volumes).then(|| {
-        format!(
-            "deletionPolicy is Retain, but these PVCs would still be deleted with the group: \
-             {names}. To fix: wait; if this persists, remove their metadata.ownerReferences"
+        Message::with_remedy(
+            format!(
+                "deletionPolicy is Retain, but these PVCs would still be deleted with the group: \
+                 {names}"
+            ),
+            "wait; if this persists, remove their metadata.ownerReferences",
         )
     })
 }
 
-fn other_owners(observation: &Observation) -> Option<String> {
+fn other_owners(observation: &Observation) -> Option<Message> {
     let foreign = claims(observation)
         .filter_map(|it| Some(format!("{} (with {})", it.name, it.facts.other_owner.as_ref()?)));
     if let Some(foreign) = list(foreign) {
-        return Some(format!(
-            "PVCs are deleted with another object than the group: {foreign}. To fix: remove that \
-             entry of their metadata.ownerReferences"
+        return Some(Message::with_remedy(
+            format!("PVCs are deleted with another object than the group: {foreign}"),
+            "remove that entry of their metadata.ownerReferences",
         ));
     }
     let names = list(with_wrong_owner(observation).map(|(name, _)| name))?;
     (observation.group.pods.delete_volumes)
         .then(|| format!("deletionPolicy is Delete, and is being applied to {names}"))
+        .map(Message::from)
 }
 
 /// The claims that no replica mounts.
@@ -196,11 +206,11 @@ pub fn unused(observation: &Observation) -> impl Iterator<Item = &str> {
     unused.map(|it| it.name)
 }
 
-fn left_over(observation: &Observation) -> Option<String> {
+fn left_over(observation: &Observation) -> Option<Message> {
     let names = list(unused(observation)).filter(|_| !observation.group.failover_only)?;
-    Some(format!(
-        "no replica of the spec uses these PVCs: {names}. To fix: delete them if their data is not \
-         needed"
+    Some(Message::with_remedy(
+        format!("no replica of the spec uses these PVCs: {names}"),
+        "delete them if their data is not needed",
     ))
 }
 

@@ -6,7 +6,7 @@
 //! The pod of a Job ends with a [`JobOutcome`] as its termination message. All three are JSON.
 
 use super::{
-    DatabaseName, GroupName, Lsn, ReplicaName,
+    DatabaseName, GroupName, Lsn, Message, ReplicaName,
     import::{CutoverMode, ImportStatus},
     line::{Inventory, Owner},
     schedule::Schedule,
@@ -289,7 +289,7 @@ pub struct ImportReport {
     pub is_following: bool,
     pub problem: Option<Problem>,
     /// The warning that the key of the source's store expires soon.
-    pub key_expiry: Option<String>,
+    pub key_expiry: Option<Message>,
 }
 
 /// How far back a database can go.
@@ -330,7 +330,7 @@ pub struct Coverage {
     pub data_backups: Vec<Timestamp>,
     /// When backups were last found missing, and the sentence about them.
     #[schemars(with = "Option<(String, String)>")]
-    pub vanished: Option<(Timestamp, String)>,
+    pub vanished: Option<(Timestamp, Message)>,
     /// A sentence about what retention has deleted last. It begins with the time.
     pub deleted: Option<String>,
     /// Only the report on the first database has it.
@@ -383,42 +383,19 @@ pub enum BackupKind {
     Log,
 }
 
-/// Something that went wrong, in a sentence with the remedy.
+/// Something that went wrong with a backup or a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
     pub cause: BackupFault,
-    pub message: String,
+    pub message: Message,
     /// For `VolumeTooSmall`, what the volumes `data` and `log` have to hold in all.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub needed_bytes: BTreeMap<String, u64>,
 }
 
 impl Problem {
-    pub fn new(cause: BackupFault, message: String) -> Self {
-        Self { cause, message, needed_bytes: BTreeMap::new() }
-    }
-}
-
-/// A problem whose fact and remedy are still apart, because a command may have another remedy than
-/// a pod.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
-    pub cause: BackupFault,
-    pub fact: String,
-    pub remedy: Option<String>,
-}
-
-impl From<Obstacle> for Problem {
-    fn from(Obstacle { cause, fact, remedy }: Obstacle) -> Self {
-        Self::new(cause, with_remedy(&fact, remedy.as_deref()))
-    }
-}
-
-/// A message as it is printed.
-pub fn with_remedy(fact: &str, remedy: Option<&str>) -> String {
-    match remedy {
-        Some(remedy) => format!("{fact}. To fix: {remedy}"),
-        None => fact.into(),
+    pub fn new(cause: BackupFault, message: impl Into<Message>) -> Self {
+        Self { cause, message: message.into(), needed_bytes: BTreeMap::new() }
     }
 }
 

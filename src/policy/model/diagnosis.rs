@@ -1,15 +1,14 @@
 //! What is wrong with a group, and what to do. `decide::diagnosis` makes it. The status, the
 //! conditions, the events and the plugin print it.
 
+use super::{Message, condition::ConditionType};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
-use std::fmt;
-
-/// Stands between the cause and the remedy in a message.
-pub const TO_FIX: &str = ". To fix: ";
-/// Stands between two problems in a message.
-pub const ALSO: &str = "; also: ";
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 /// The effect on clients, each cause once, and one remedy.
 #[skip_serializing_none]
@@ -26,11 +25,18 @@ pub struct Diagnosis {
     /// What is wrong, the most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<String>,
+    /// The replicas that the causes are about.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub subjects: BTreeSet<String>,
     /// What to do next. Absent: nothing, for now.
     pub remedy: Option<Remedy>,
     /// What to do instead, each under its condition.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alternatives: Vec<Remedy>,
+    /// The causes of the other conditions whose messages have a remedy, by the type of the
+    /// condition. Those remedies can wait until `remedy` is done.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_causes: BTreeMap<String, Vec<String>>,
 }
 
 /// Something that a person can do.
@@ -70,45 +76,43 @@ impl fmt::Display for Remedy {
     }
 }
 
-/// The message of a condition or an event.
-impl fmt::Display for Diagnosis {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.outage && self.can_write == Some(false) {
-            out.write_str("clients cannot write: ")?;
-        }
-        out.write_str(&self.causes.join(ALSO))?;
-        self.remedy.iter().try_for_each(|remedy| write!(out, "{TO_FIX}{remedy}"))?;
-        self.alternatives.iter().try_for_each(|remedy| write!(out, ". {remedy}"))
-    }
-}
-
 impl Diagnosis {
-    /// The causes in a message, and the advice for the first of them that has any. No command is
-    /// taken from it, because Kubernetes and SQL Server write into messages.
-    pub fn of_message(message: &str) -> Self {
-        let mut diagnosis = Self::default();
-        for problem in message.split(ALSO).filter(|problem| !problem.is_empty()) {
-            let (cause, advice) = match problem.split_once(TO_FIX) {
-                Some((cause, advice)) => (cause, Some(Remedy::by_hand(advice))),
-                None => (problem, None),
-            };
-            diagnosis.add_cause(cause);
-            diagnosis.remedy = diagnosis.remedy.or(advice);
+    /// The message of a condition or an event.
+    pub fn message(&self) -> Message {
+        let is_down = self.outage && self.can_write == Some(false);
+        let effect = if is_down { "clients cannot write: " } else { "" };
+        let causes: Message = self.causes.iter().map(Message::from).collect();
+        let others: String = self.alternatives.iter().map(|other| format!(". {other}")).collect();
+        match &self.remedy {
+            Some(remedy) => {
+                Message::with_remedy(format!("{effect}{causes}"), format!("{remedy}{others}"))
+            }
+            None => format!("{effect}{causes}{others}").into(),
         }
+    }
+
+    /// The causes of a message, and the first of its remedies.
+    pub fn new(message: &Message) -> Self {
+        let remedy = message.remedies().next().map(Remedy::by_hand);
+        let mut diagnosis = Self { remedy, ..Self::default() };
+        diagnosis.add_causes(message);
         diagnosis
     }
 
-    pub fn names(&self, words: &str) -> bool {
-        self.causes.iter().any(|cause| cause.contains(words))
+    /// Keeps the causes of another condition apart from their remedies.
+    pub fn note(&mut self, condition: ConditionType, message: &Message) {
+        if message.remedies().next().is_some() {
+            let causes = message.causes().map(Into::into).collect();
+            self.other_causes.insert(<&str>::from(condition).into(), causes);
+        }
     }
 
-    pub fn add_cause(&mut self, cause: &str) {
-        if self.names(cause) {
-            return;
-        }
-        match self.causes.iter_mut().find(|shorter| cause.starts_with(&format!("{shorter}; "))) {
-            Some(shorter) => *shorter = cause.into(),
-            None => self.causes.push(cause.into()),
+    pub fn add_causes(&mut self, message: &Message) {
+        self.subjects.extend(message.subjects().map(ToString::to_string));
+        for cause in message.causes() {
+            if !self.causes.iter().any(|known| known == cause) {
+                self.causes.push(cause.into());
+            }
         }
     }
 }
@@ -119,9 +123,14 @@ mod tests {
 
     #[test]
     fn a_message_with_several_problems_has_each_cause_once_and_one_remedy() {
-        let message = "a; also: b. To fix: mend b; also: a; also: c. To fix: mend c";
-        let diagnosis = Diagnosis::of_message(message);
-        assert_eq!(diagnosis.to_string(), "a; also: b; also: c. To fix: mend b");
-        assert_eq!(Diagnosis::of_message(""), Diagnosis::default());
+        let message = Message::from("a")
+            .and(Message::with_remedy("b", "mend b"))
+            .and("a")
+            .and(Message::with_remedy("c", "mend c"));
+        assert_eq!(
+            Diagnosis::new(&message).message().to_string(),
+            "a; also: b; also: c. To fix: mend b"
+        );
+        assert_eq!(Diagnosis::new(&"".into()), Diagnosis::default());
     }
 }

@@ -1,5 +1,6 @@
 //! The version of everything that Quorate stores (docs/design/formats.md).
 
+use crate::model::Message;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -17,12 +18,20 @@ pub struct Format {
 
 /// Something is stored in a format with which this program cannot work. The text follows its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[error(
-    "has format {}, and this Quorate has format {}, so it is left untouched. To fix: install a \
-     version of Quorate with format {} or later",
-    .0.number, Format::CURRENT.number, .0.needs
-)]
+#[error("{}", self.message())]
 pub struct TooNew(Format);
+
+impl TooNew {
+    pub fn message(self) -> Message {
+        let (Format { number, needs }, own) = (self.0, Format::CURRENT.number);
+        Message::with_remedy(
+            format!(
+                "has format {number}, and this Quorate has format {own}, so it is left untouched"
+            ),
+            format!("install a version of Quorate with format {needs} or later"),
+        )
+    }
+}
 
 impl Format {
     /// What this program writes. The last release can read it, so that the operators of twins may

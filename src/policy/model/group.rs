@@ -2,7 +2,7 @@
 //! is invalid.
 
 use super::{
-    DatabaseName, GroupName, LoginName, Mode, ReplicaName, backup_spec::BackupSettings,
+    DatabaseName, GroupName, LoginName, Message, Mode, ReplicaName, backup_spec::BackupSettings,
     managed::ManagedSpec, quantity, quorum, service::ServiceSettings, twin::Twin, update::Update,
 };
 use schemars::JsonSchema;
@@ -16,8 +16,14 @@ use std::{
 pub const ENDPOINT_PORT: u16 = 5022;
 /// Default collation of the instances, which is SQL Server's own default on Linux.
 pub const DEFAULT_COLLATION: &str = "SQL_Latin1_General_CP1_CI_AS";
-pub const AGENT_NEEDS_SHORT_NAME: &str = "SQL Server Agent does not start in such a pod. To fix: \
-    move to a group whose name has at most 13 characters, with a staged upgrade or a restore";
+
+/// Adds to a sentence about a pod whose name is too long what that means for SQL Server Agent.
+pub fn agent_needs_short_name(too_long: &str) -> Message {
+    Message::with_remedy(
+        format!("{too_long}. SQL Server Agent does not start in such a pod"),
+        "move to a group whose name has at most 13 characters, with a staged upgrade or a restore",
+    )
+}
 
 /// What the spec of one `AvailabilityGroup` asks for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

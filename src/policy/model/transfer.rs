@@ -1,7 +1,7 @@
 //! The Job that restores production's backups on a stage: what it is asked for, and what it reports
 //! (docs/design/upgrades.md, "A stage that follows log backups").
 
-use super::{DatabaseName, Lsn};
+use super::{DatabaseName, Lsn, Message};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -63,7 +63,7 @@ pub struct TransferReport {
     pub is_following: bool,
     /// Whether a tail would arrive within seconds.
     pub is_current: bool,
-    pub problem: Option<String>,
+    pub problem: Option<Message>,
     pub tail: Option<Tail>,
 }
 

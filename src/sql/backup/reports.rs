@@ -2,7 +2,11 @@
 
 use crate::{
     model::{DatabaseName, backup::BackupReport, name::literal},
-    sql::{Answer, cells::rows, statement::backup_login::mark},
+    sql::{
+        Answer,
+        cells::rows,
+        statement::backup_login::{mark, report_field},
+    },
 };
 use std::collections::BTreeMap;
 
@@ -44,5 +48,6 @@ pub fn write_own(database: &DatabaseName, report: &BackupReport) -> String {
 /// stay.
 pub fn keep_only<'a>(databases: impl Iterator<Item = &'a DatabaseName>) -> String {
     let others: String = databases.map(|name| format!(" AND name <> {}", name.literal())).collect();
-    format!("DELETE FROM master.dbo.quorate_backup WHERE report LIKE N'{{\"Protection\"%'{others};")
+    let place = report_field("Protection.place");
+    format!("DELETE FROM master.dbo.quorate_backup WHERE {place} IS NOT NULL{others};")
 }

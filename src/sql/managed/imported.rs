@@ -2,7 +2,7 @@
 
 use crate::{
     model::{
-        format,
+        Message, format,
         managed::{
             Entry, ImportedObjects, Item, Items, ObjectKind, PART, ServerObject, StoredSnapshot,
         },
@@ -28,11 +28,11 @@ pub fn encode(objects: ImportedObjects) -> BTreeMap<String, String> {
 }
 
 /// No error quotes the Secret.
-pub fn decode(data: &BTreeMap<String, Vec<u8>>) -> Result<ImportedObjects, String> {
+pub fn decode(data: &BTreeMap<String, Vec<u8>>) -> Result<ImportedObjects, Message> {
     let mut objects = ImportedObjects::new();
     for kind in [ObjectKind::Logins, ObjectKind::Jobs] {
         let key = key(kind);
-        let wrong = |how| format!("key {key} is {how}. To fix: {REMEDY}");
+        let wrong = |how| Message::with_remedy(format!("key {key} is {how}"), REMEDY);
         let text =
             text::unicode(data.get(&key).ok_or_else(|| wrong("missing"))?).unwrap_or_default();
         format::check(&serde_json::from_str(&text).unwrap_or_default())

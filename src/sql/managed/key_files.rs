@@ -3,7 +3,10 @@
 
 use super::pvk::{self, RsaKey};
 use crate::{
-    model::managed::{GivenCertificate, Hidden, PRIVATE_KEYS, PUBLIC_KEYS},
+    model::{
+        Message,
+        managed::{GivenCertificate, Hidden, PRIVATE_KEYS, PUBLIC_KEYS},
+    },
     sql::facts::upper_hex,
     text,
 };
@@ -34,22 +37,23 @@ fn thumbprint(der: &[u8]) -> String {
 
 /// The thumbprint, without a look at the private key. `file` returns the value of a key of the
 /// Secret, or nothing.
-pub fn public_thumbprint(file: impl Fn(&str) -> Vec<u8>) -> Result<String, String> {
+pub fn public_thumbprint(file: impl Fn(&str) -> Vec<u8>) -> Result<String, Message> {
     let first = PUBLIC_KEYS.iter().flat_map(|key| certificates(&file(key))).next();
-    Ok(thumbprint(&first.ok_or(
-        "certificate.cer is not a certificate. To fix: use the file from BACKUP CERTIFICATE, or \
-         from openssl pkcs12 -nokeys",
-    )?))
+    Ok(thumbprint(&first.ok_or(Message::with_remedy(
+        "certificate.cer is not a certificate",
+        "use the file from BACKUP CERTIFICATE, or from openssl pkcs12 -nokeys",
+    ))?))
 }
 
 /// A password as a file holds it.
-pub fn parse_password(file: &[u8]) -> Result<Hidden, String> {
-    let text = text::unicode(file).ok_or("the password is not text. To fix: save it as UTF-8")?;
+pub fn parse_password(file: &[u8]) -> Result<Hidden, Message> {
+    let text = text::unicode(file)
+        .ok_or(Message::with_remedy("the password is not text", "save it as UTF-8"))?;
     Ok(Hidden::new(text.trim_end_matches(['\r', '\n'])))
 }
 
 /// No error quotes the Secret.
-pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, String> {
+pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message> {
     let [holders @ .., password] = PRIVATE_KEYS;
     let password = parse_password(&file(password))?;
     let files: Vec<_> = holders.iter().chain(&PUBLIC_KEYS).map(|key| file(key)).collect();
@@ -63,7 +67,7 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, String>
     // Only SQL Server opens this one.
     if let Some((key, der)) = files.iter().find(|it| it.starts_with(&pvk::MAGIC)).zip(all.first()) {
         return match password.reveal() {
-            "" => Err("key password is missing. To fix: add that of private.pvk".into()),
+            "" => Err(Message::with_remedy("key password is missing", "add that of private.pvk")),
             _ => Ok(given(der, key, password)),
         };
     }
@@ -78,17 +82,24 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, String>
         }
     }
     let der = key.filter(|_| !all.is_empty());
-    let der = der
-        .ok_or_else(|| format!("no certificate with its private key was found. To fix: {FORMS}"))?;
-    let not_rsa = "the private key is not RSA, which SQL Server needs. To fix: make one that is";
+    let der = der.ok_or_else(|| {
+        Message::with_remedy("no certificate with its private key was found", FORMS)
+    })?;
+    let not_rsa = || {
+        Message::with_remedy(
+            "the private key is not RSA, which SQL Server needs",
+            "make one that is",
+        )
+    };
     let inner = PrivateKeyInfoRef::try_from(der.as_slice()).map(|it| it.private_key.as_bytes());
-    let key = RsaKey::from_pkcs1(inner.unwrap_or(&der)).ok_or(not_rsa)?;
-    let certificate = all.iter().find(|it| is_of(it, &key)).ok_or(
-        "the private key belongs to another certificate. To fix: use files that were made together",
-    )?;
+    let key = RsaKey::from_pkcs1(inner.unwrap_or(&der)).ok_or_else(not_rsa)?;
+    let certificate = all.iter().find(|it| is_of(it, &key)).ok_or(Message::with_remedy(
+        "the private key belongs to another certificate",
+        "use files that were made together",
+    ))?;
     // Both go to SQL Server in one statement, so any password will do.
     let password = format!("Aa1-{}", thumbprint(certificate));
-    Ok(given(certificate, &key.to_pvk(&password).ok_or(not_rsa)?, Hidden::new(password)))
+    Ok(given(certificate, &key.to_pvk(&password).ok_or_else(not_rsa)?, Hidden::new(password)))
 }
 
 fn is_of(certificate: &[u8], key: &RsaKey) -> bool {
@@ -102,17 +113,19 @@ fn is_pfx(file: &[u8]) -> bool {
     matches!(file, [0x30, 0x82, _, _, 2, 1, 3, ..] | [0x30, 0x80, 2, 1, 3, ..])
 }
 
-fn open_pfx(file: &[u8], password: &str) -> Result<Pkcs12Archive, String> {
+fn open_pfx(file: &[u8], password: &str) -> Result<Pkcs12Archive, Message> {
     let limits = Pkcs12Limits::default().max_kdf_cost(MAX_ROUNDS.into()).allow_scrypt(false);
     Pkcs12Archive::from_pkcs12_with_limits(file, password, &limits).map_err(|_| {
-        "the PFX file cannot be opened. To fix: put its password into key password; if that is \
-         right, convert the file with openssl pkcs12 -nodes"
-            .into()
+        Message::with_remedy(
+            "the PFX file cannot be opened",
+            "put its password into key password; if that is right, convert the file with openssl \
+             pkcs12 -nodes",
+        )
     })
 }
 
 /// The private key in a PEM file, as PKCS #8 or PKCS #1.
-fn pem_key(file: &[u8], password: &str) -> Result<Option<Vec<u8>>, String> {
+fn pem_key(file: &[u8], password: &str) -> Result<Option<Vec<u8>>, Message> {
     let blocks = pem::parse_many(text::certificates(file)).unwrap_or_default();
     let Some(block) = blocks.into_iter().find(|it| it.tag().ends_with("PRIVATE KEY")) else {
         return Ok(None);
@@ -127,9 +140,10 @@ fn pem_key(file: &[u8], password: &str) -> Result<Option<Vec<u8>>, String> {
         Some(key.as_bytes().to_vec())
     };
     decrypted().map(Some).ok_or_else(|| {
-        "the private key cannot be decrypted. To fix: put its password into key password; if that \
-         is right, decrypt it with openssl pkey"
-            .into()
+        Message::with_remedy(
+            "the private key cannot be decrypted",
+            "put its password into key password; if that is right, decrypt it with openssl pkey",
+        )
     })
 }
 
@@ -152,7 +166,7 @@ mod tests {
     }
 
     /// `files` is like `tls.crt=one.crt+two.crt tls.key=one.key`.
-    fn secret(files: &str, password: &str) -> Result<GivenCertificate, String> {
+    fn secret(files: &str, password: &str) -> Result<GivenCertificate, Message> {
         parse(|key| match files.split(' ').find_map(|it| it.strip_prefix(&format!("{key}="))) {
             Some(names) => names.split('+').flat_map(file).collect(),
             None if key == "password" => password.into(),
@@ -198,7 +212,7 @@ mod tests {
             ("tls.crt=two.crt tls.key=one.key", "", "belongs to another certificate"),
         ] {
             let error = secret(files, password).unwrap_err();
-            assert!(error.contains(words), "{files}: {error}");
+            assert!(error.to_string().contains(words), "{files}: {error}");
         }
     }
 }

@@ -61,6 +61,9 @@ pub fn rights() -> String {
     .join("\n")
 }
 
+/// The path of the progress in the report of a restore.
+const PROGRESS: &str = "Restoring.progress";
+
 /// What follows SELECT or DELETE to name the row that marks a database as half restored.
 pub fn mark(database: &DatabaseName) -> String {
     format!("FROM master.dbo.quorate_backup {}", where_marked(database))
@@ -69,19 +72,19 @@ pub fn mark(database: &DatabaseName) -> String {
 /// Ends the mark. Its point in time and line stay, because the next backup line branches off there.
 pub(super) fn mark_as_restored(database: &DatabaseName) -> String {
     format!(
-        "UPDATE master.dbo.quorate_backup SET report = \
-         N'{{\"Restoring\":{{\"progress\":\"{RESTORED}\"' + SUBSTRING(report, \
-         CHARINDEX(N',\"moment\":', report), LEN(report)) {};",
+        "UPDATE master.dbo.quorate_backup SET report = JSON_MODIFY(report, '$.{PROGRESS}', \
+         N'{RESTORED}') {};",
         where_marked(database)
     )
 }
 
 fn where_marked(database: &DatabaseName) -> String {
-    format!(
-        "WHERE name = {} AND report LIKE N'{{\"Restoring\"%' AND \
-         report NOT LIKE N'%\"{RESTORED}\"%'",
-        database.literal()
-    )
+    format!("WHERE name = {} AND {} <> N'{RESTORED}'", database.literal(), report_field(PROGRESS))
+}
+
+/// A value in the JSON of a report. NULL if the report lacks it, or is no JSON.
+pub fn report_field(path: &str) -> String {
+    format!("CASE WHEN ISJSON(report) = 1 THEN JSON_VALUE(report, '$.{path}') END")
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPassword(s), ImportPartner | `quorate_admin` |
 //! | `clone.rs` | LeaveOriginal, RecoverCopy, DropClonedCopy | `quorate_admin` |
-//! | `cutover.rs` | Cutover | `quorate_admin` |
+//! | `restored.rs` | Cutover, and Restored of upgrades | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
 //! | `group.rs` | CreateGroup, CreateGroupFor, the GRANT after JOIN | `quorate_admin` |
 //! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSessionTimeout, SetSeeding, SetCommitQuorum | `quorate_act` |
@@ -40,7 +40,6 @@ pub mod backup_login;
 mod batch;
 pub(super) mod clone;
 pub mod collation;
-mod cutover;
 mod database;
 pub mod distributed;
 pub(super) mod fence;
@@ -51,6 +50,7 @@ pub mod name;
 mod old_copy;
 mod operator_logins;
 pub mod owner;
+mod restored;
 pub mod restored_copy;
 pub(super) mod role;
 pub(super) mod session;
@@ -143,9 +143,12 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         }
         Step::DropOldCopy { proof, id, .. } => one(old_copy::drop(&proof.copy.database, id)),
         Step::AddDatabase { database, .. } => Ok(database::add(database, context)),
-        Step::Cutover { database, epoch, step, .. } => {
-            Ok(cutover::batches(step, database, *epoch, context))
-        }
+        Step::Cutover { database, epoch, step, .. } => Ok(restored::batches(
+            &context.group.name,
+            database,
+            step,
+            restored::CopyOwner::Cutover { epoch: *epoch },
+        )),
         Step::DropUnfinishedImport { .. } => one(upload::drop_abandoned()),
         Step::DisableSa { .. } => one(setup::disable_sa()),
         Step::AllowContained { .. } => one(Batch::new(RunAs::Admin, ALLOW_CONTAINED.to_string())),

@@ -83,7 +83,7 @@ fn a_clone_leaves_its_original_and_gets_a_group_of_its_own() {
 
 #[test]
 fn a_cutover_touches_only_marked_copies() {
-    use crate::decide::step::CutoverStep::*;
+    use crate::decide::step::RestoredStep::*;
     let database = DatabaseName::new("ord]ers").unwrap();
     let steps = [
         RecoverRestored { keep_cdc: true, enable_broker: true },

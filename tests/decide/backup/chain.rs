@@ -168,8 +168,20 @@ fn in_one_history_the_newest_that_covers_the_moment_counts() {
     for (moment, life) in [(Some(200), "g/old/"), (Some(350), "g/new/")] {
         assert!(archive.plan(shop, moment.map(at)).unwrap().0.starts_with(life));
     }
-    assert!(archive.plan(shop, None).unwrap_err().contains("restorable: 1970-01-01T00:08:20Z"));
-    assert!(archive.plan(shop, Some(at(650))).unwrap_err().contains("end at 1970-01-01T00:08:20Z"));
+    assert!(
+        archive
+            .plan(shop, None)
+            .unwrap_err()
+            .to_string()
+            .contains("restorable: 1970-01-01T00:08:20Z")
+    );
+    assert!(
+        archive
+            .plan(shop, Some(at(650)))
+            .unwrap_err()
+            .to_string()
+            .contains("end at 1970-01-01T00:08:20Z")
+    );
 }
 
 #[test]
@@ -197,7 +209,7 @@ fn without_a_moment_no_database_comes_from_an_older_line() {
     let archive = archive(&[("old", a, old.clone()), ("old", b, old), ("new", a, new)]);
     assert!(archive.plan(a, None).unwrap().0.starts_with("g/new/"));
     assert!(
-        archive.plan(b, None).unwrap_err().contains("choose a point in time")
+        archive.plan(b, None).unwrap_err().to_string().contains("choose a point in time")
             && !archive.has(b, None)
     );
     assert!(archive.plan(b, Some(at(200))).is_ok());

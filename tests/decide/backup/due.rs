@@ -169,7 +169,7 @@ fn the_hours_that_a_volume_has_left_are_estimated_once() {
     };
     let first = report(3800, filling, &BackupFailures::default(), &Coverage::default());
     assert!(
-        first.warnings[0].message.contains("over 50 % full, with about 4.0 hours left"),
+        first.warnings[0].message.to_string().contains("over 50 % full, with about 4.0 hours left"),
         "{first:?}"
     );
     assert_eq!(report(9000, filling, &BackupFailures::default(), &first), first);

@@ -143,7 +143,8 @@ fn a_stopped_update_names_every_pod_that_has_failed() {
         decide::decide(&after(&[updated::<1>, updated::<2>, crashes::<1, 120>, crashes::<2, 120>]));
     assert_eq!(plan.reason, Reason::UpdateStopped, "{}", plan.message);
     assert!(
-        plan.message.matches("does not start").count() == 2 && !plan.message.contains("serve"),
+        plan.message.to_string().matches("does not start").count() == 2
+            && !plan.message.to_string().contains("serve"),
         "{}",
         plan.message
     );
@@ -197,7 +198,10 @@ fn an_unknown_key_is_a_warning_and_a_wrong_value_blocks_the_update_that_brings_i
         it.group.pods.configuration.insert(key.into(), value.into());
         let warnings = report::report(&it, &decide::decide(&it)).warnings;
         assert_eq!(
-            warnings.iter().find(|(_, told)| told.contains(key)).map(|(reason, _)| *reason),
+            warnings
+                .iter()
+                .find(|(_, told)| told.to_string().contains(key))
+                .map(|(reason, _)| *reason),
             wanted,
             "{key}"
         );

@@ -39,11 +39,11 @@ fn mixed(own: &str, others: &str) -> Observation {
 fn the_first_primary_of_a_newer_major_version_is_left_to_a_person() {
     let newer = mixed("16.0.4225.2", "17.0.1000.7");
     assert_eq!(next(&newer), "AwaitingFailover");
-    assert!(decide::decide(&newer).message.contains("take a full backup"));
+    assert!(decide::decide(&newer).message.to_string().contains("take a full backup"));
     let mut manual = mixed("16.0.4225.2", "17.0.1000.7");
     manual.group.update.mode = UpdateMode::Manual;
     assert!(
-        decide::decide(&manual).message.contains("take a full backup"),
+        decide::decide(&manual).message.to_string().contains("take a full backup"),
         "{}",
         decide::decide(&manual).message
     );
@@ -111,6 +111,7 @@ fn the_successor_has_the_oldest_version_and_a_person_decides_if_writes_would_wai
     assert!(
         decide::decide(&observation)
             .message
+            .to_string()
             .contains("writes are blocked until orders-0 has restarted")
     );
 }
@@ -157,7 +158,12 @@ fn a_pod_never_gets_an_older_major_version_whoever_restarts_it() {
         assert!(decide::decide(&observation).steps().any(|step| *step == holds_drains));
         observation.replicas.get_mut(&name("orders-1")).unwrap().pod.gate = Some(false);
         assert_eq!(next(&observation), "UpdateBlocked", "{}", decide::decide(&observation).message);
-        assert!(decide::decide(&observation).message.contains("cannot open its system databases"));
+        assert!(
+            decide::decide(&observation)
+                .message
+                .to_string()
+                .contains("cannot open its system databases")
+        );
     }
 }
 
@@ -229,7 +235,7 @@ fn a_certificate_that_expires_within_ten_days_is_a_warning_with_its_remedy() {
         let warnings = report::report(&observation, &decide::decide(&observation)).warnings;
         let told = warnings.iter().find(|(reason, _)| reason.as_str() == "CertificateEnds");
         assert_eq!(
-            told.map(|(_, told)| wanted.is_some_and(|it| told.contains(it))),
+            told.map(|(_, told)| wanted.is_some_and(|it| told.to_string().contains(it))),
             wanted.map(|_| true),
             "{days} days"
         );

@@ -80,7 +80,11 @@ fn with_one_word_alone_users_stay_and_the_other_is_named() {
             (0..40).for_each(|_| goes_on(&mut world));
             assert_eq!((world.step(), world.online()), (step, "shop-v2"));
             let message = world.pass(None).message;
-            assert_eq!(message.contains("also set spec.discardStageWrites"), abort, "{message}");
+            assert_eq!(
+                message.to_string().contains("also set spec.discardStageWrites"),
+                abort,
+                "{message}"
+            );
         }
     }
 }
@@ -151,7 +155,7 @@ fn users_stay_where_they_are_while_nobody_can_lead_them_back() {
             "{}",
             plan.message
         );
-        assert!(plan.message.contains(words), "{}", plan.message);
+        assert!(plan.message.to_string().contains(words), "{}", plan.message);
     };
     let busy = |observation: &mut UpgradeObservation| {
         observation.stage.found.as_mut().unwrap().upgrade = Some(another("shop-v3"));
@@ -201,5 +205,5 @@ fn what_the_stage_keeps_is_taken_away_by_no_other_attempt() {
         "{}",
         plan.message
     );
-    assert!(plan.message.contains("already has a database orders"), "{}", plan.message);
+    assert!(plan.message.to_string().contains("already has a database orders"), "{}", plan.message);
 }

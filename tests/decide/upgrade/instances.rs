@@ -82,10 +82,7 @@ impl World {
             | LinkStep::RequireTwin { .. }
             | LinkStep::JoinCopy { .. }
             | LinkStep::DropCopy { .. } => unreachable!("a step of twins"),
-            LinkStep::RecoverTransferred { .. }
-            | LinkStep::AddTransferred { .. }
-            | LinkStep::JoinTransferred { .. }
-            | LinkStep::DropTransferred { .. } => unreachable!("this model has the link"),
+            LinkStep::Restored { .. } => unreachable!("this model has the link"),
             LinkStep::AllowContained => unreachable!("no instance of this model has the option"),
             LinkStep::PrepareRunner { .. } | LinkStep::Managed(_) => {}
         }

@@ -135,7 +135,9 @@ fn a_login_with_another_sid_on_the_stage_is_told_before_anything_is_touched() {
     let plan = decide(&observation);
     assert_eq!(plan.reason, Reason::PreflightFailed);
     assert!(
-        plan.message.contains("login shop on orders-v2-0 differs from production in SID"),
+        plan.message
+            .to_string()
+            .contains("login shop on orders-v2-0 differs from production in SID"),
         "{}",
         plan.message
     );
@@ -190,7 +192,7 @@ fn a_transaction_that_is_open_for_long_is_waited_for_before_production_is_read_o
     let plan = stays(&mut world, 31);
     assert_eq!((world.step(), plan.reason), (UpgradeStep::ReadyForUpgrade, Reason::NotReady));
     let told = "session 1 of login batch on orders-0 has had a transaction open for more than 30 s";
-    assert!(plan.message.contains(told), "{}", plan.message);
+    assert!(plan.message.to_string().contains(told), "{}", plan.message);
     assert_eq!(stays(&mut world, 30).reason, Reason::Starting);
     succeeds(&mut world);
 }
@@ -209,7 +211,7 @@ fn the_queues_of_each_secondary_of_both_groups_are_waited_for() {
         *if is_sent { &mut copy.redo_queue } else { &mut copy.send_queue } = 50 << 20;
         let plan = decide(&observation);
         assert_eq!(plan.reason, Reason::NotReady, "{}", plan.message);
-        assert!(plan.message.contains(&format!("on {secondary} ")), "{}", plan.message);
+        assert!(plan.message.to_string().contains(&format!("on {secondary} ")), "{}", plan.message);
     }
 }
 
@@ -266,7 +268,7 @@ fn a_production_with_an_invalid_spec_is_not_taken_for_deleted() {
     let plan = decide(&observation);
     assert_eq!((plan.reason, plan.steps().count()), (Reason::Switched, 0), "{plan:?}");
     let told = "users are on shop-v2; AvailabilityGroup orders has an invalid spec; correct it";
-    assert!(plan.message.starts_with(told), "{}", plan.message);
+    assert!(plan.message.to_string().starts_with(told), "{}", plan.message);
 }
 
 #[test]
@@ -360,7 +362,7 @@ fn pauses_in_its_script(approved: &[Approval]) -> World {
         "add Script to spec.approved",
         "or set spec.abort",
     ] {
-        assert!(plan.message.contains(part), "{}", plan.message);
+        assert!(plan.message.to_string().contains(part), "{}", plan.message);
     }
     world
 }
@@ -399,7 +401,11 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
         (world.step(), plan.reason, plan.steps().count()),
         (UpgradeStep::Preflight, Reason::PreflightFailed, 0)
     );
-    assert!(plan.message.contains("spec.script: shop-v2-sql/001.sql:3"), "{}", plan.message);
+    assert!(
+        plan.message.to_string().contains("spec.script: shop-v2-sql/001.sql:3"),
+        "{}",
+        plan.message
+    );
     world.script = ScriptFacts::Ready("hash".into());
     let mut observation = world.observe();
     observation.stage.found = None;
@@ -415,7 +421,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
         "Service shop-v1 does not exist",
         "apply it",
     ] {
-        assert!(plan.message.contains(part), "{}", plan.message);
+        assert!(plan.message.to_string().contains(part), "{}", plan.message);
     }
     let mut observation = world.observe();
     observation.desired.verify[0].database =
@@ -423,7 +429,7 @@ fn what_is_missing_before_it_begins_is_said_and_nothing_is_touched() {
     let plan = quorate_policy::decide::upgrade::decide(&observation);
     assert_eq!((plan.reason, plan.steps().count()), (Reason::PreflightFailed, 0));
     assert!(
-        plan.message.contains(
+        plan.message.to_string().contains(
             "spec.verify[0].database: order is not a database of orders; use one of orders"
         ),
         "{}",

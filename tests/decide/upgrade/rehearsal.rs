@@ -16,9 +16,12 @@ use quorate_policy::{
             },
         },
     },
-    model::upgrade::{
-        self, Approval,
-        RehearsalMode::{self, First, Only},
+    model::{
+        Message,
+        upgrade::{
+            self, Approval,
+            RehearsalMode::{self, First, Only},
+        },
     },
 };
 use std::time::Duration;
@@ -30,7 +33,7 @@ fn asking_for(mode: RehearsalMode) -> World {
 }
 
 /// Runs passes until the upgrade rests with this reason. Returns the message.
-fn rests_with(world: &mut World, reason: Reason) -> String {
+fn rests_with(world: &mut World, reason: Reason) -> Message {
     let is_over =
         |world: &World| world.record.iter().flat_map(|it| &it.rehearsal).any(|it| it.is_over());
     until(world, reason.as_str(), 120, |world| {
@@ -168,7 +171,7 @@ fn a_script_that_its_own_time_limit_would_end_holds_the_upgrade() {
     for part in
         ["20 s for the script (limit 10 s)", "its 20 MiB", "raise spec.script.timeoutSeconds"]
     {
-        assert!(message.contains(part), "{message}");
+        assert!(message.to_string().contains(part), "{message}");
     }
     world.desired.script_time *= 2;
     rests_with(&mut world, Reason::Rehearsed);
@@ -178,14 +181,22 @@ fn a_script_that_its_own_time_limit_would_end_holds_the_upgrade() {
 #[test]
 fn only_waits_until_the_field_is_removed_and_keeps_the_limit() {
     let mut world = asking_for(Only);
-    assert!(rests_with(&mut world, Reason::Rehearsed).contains("remove spec.rehearsal"));
+    assert!(
+        rests_with(&mut world, Reason::Rehearsed).to_string().contains("remove spec.rehearsal")
+    );
     assert_eq!(world.traffic, None, "not even the traffic Service is made");
     (world.desired.rehearsal, world.desired.read_only) = (None, Duration::from_secs(15));
     let message = rests_with(&mut world, Reason::WindowTooLong);
-    assert!(message.contains("(limit 15 s)") && message.contains("02-backfill.sql"), "{message}");
+    assert!(
+        message.to_string().contains("(limit 15 s)")
+            && message.to_string().contains("02-backfill.sql"),
+        "{message}"
+    );
     world.desired.verify[0].query = "SELECT 2 - 1".into();
     assert!(
-        rests_with(&mut world, Reason::WindowTooLong).ends_with("set spec.rehearsal for a new one")
+        rests_with(&mut world, Reason::WindowTooLong)
+            .to_string()
+            .ends_with("set spec.rehearsal for a new one")
     );
     world.desired.read_only = Duration::from_secs(60);
     succeeds(&mut world);
@@ -218,6 +229,7 @@ fn a_failed_rehearsal_waits_for_a_correction_and_needs_no_other_attempt() {
     world.lent.job = Some(ScriptJobState::Failed("002.sql:7: error 208".into()));
     assert!(
         rests_with(&mut world, Reason::RehearsalFailed)
+            .to_string()
             .starts_with("002.sql:7: error 208; production was not")
     );
     (world.script, world.desired.verify[0].expect) =
@@ -225,6 +237,7 @@ fn a_failed_rehearsal_waits_for_a_correction_and_needs_no_other_attempt() {
     until(&mut world, "it runs again", 60, |world| world.lent.runs == 2);
     assert!(
         rests_with(&mut world, Reason::RehearsalFailed)
+            .to_string()
             .starts_with("spec.verify[0] returned \"1\", expected \"2\"")
     );
     world.desired.verify[0].expect = "1".into();
@@ -250,7 +263,7 @@ fn a_stage_without_a_secondary_is_told_before_anything_is_touched() {
     let plan = decide(&observation);
     assert_eq!((plan.reason, plan.steps().count()), (Reason::PreflightFailed, 0));
     assert!(
-        plan.message.starts_with("[NothingToLend] spec.rehearsal: orders-v2"),
+        plan.message.to_string().starts_with("[NothingToLend] spec.rehearsal: orders-v2"),
         "{}",
         plan.message
     );
@@ -268,6 +281,7 @@ fn a_query_that_never_answers_fails_the_rehearsal_which_another_timeout_repeats(
     }
     assert!(
         rests_with(&mut world, Reason::RehearsalFailed)
+            .to_string()
             .starts_with("after 60 s: spec.verify[0] got no response")
     );
     world.desired.script_time *= 2;
@@ -294,7 +308,10 @@ fn the_copy_that_is_being_made_again_is_not_dropped() {
         .databases
         .insert(database(), arriving);
     let plan = decide(&observation);
-    assert!(plan.is_empty() && plan.message.starts_with("resynchronizing the stage"), "{plan:?}");
+    assert!(
+        plan.is_empty() && plan.message.to_string().starts_with("resynchronizing the stage"),
+        "{plan:?}"
+    );
 }
 
 /// Otherwise the spec would differ from the record in every pass, and no rehearsal would ever

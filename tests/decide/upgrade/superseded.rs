@@ -54,7 +54,8 @@ fn a_stage_stays_unless_production_has_everything_and_fewer_facts_do_not_change_
         }
         let plan = decide(&observation);
         assert!(
-            plan.message.contains(words) && destroys(&observation).is_empty() == (row > 0),
+            plan.message.to_string().contains(words)
+                && destroys(&observation).is_empty() == (row > 0),
             "{plan:?}"
         );
         destroy_no_more(&observation, &["/production", "/stage"], destroys);

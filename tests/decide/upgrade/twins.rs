@@ -153,7 +153,7 @@ fn what_the_other_region_lacks_is_said_before_the_upgrade_begins_and_again_befor
             change(&mut observation);
             let plan = decide(&observation);
             assert!(
-                plan.is_empty() && plan.message.contains(sentence),
+                plan.is_empty() && plan.message.to_string().contains(sentence),
                 "{step:?}: {}",
                 plan.message
             );
@@ -162,12 +162,16 @@ fn what_the_other_region_lacks_is_said_before_the_upgrade_begins_and_again_befor
     let mut observation = leader(UpgradeStep::Preflight);
     twin(&mut observation.stage).leads = false;
     assert!(
-        decide(&observation).message.contains("[TwinNotReady] orders-v2 does not lead its twin")
+        decide(&observation)
+            .message
+            .to_string()
+            .contains("[TwinNotReady] orders-v2 does not lead its twin")
     );
     observation.stage.found.as_mut().unwrap().twin = None;
     assert!(
         decide(&observation)
             .message
+            .to_string()
             .contains("[TwinMissing] orders has a twin, and orders-v2 has none")
     );
 }
@@ -275,7 +279,7 @@ fn the_follower_names_the_group_to_force_and_leads_users_to_the_new_version_only
             (true, true);
         let plan = decide(&observation);
         assert!(
-            plan.reason == Reason::LeaderSilent && plan.message.contains(advice),
+            plan.reason == Reason::LeaderSilent && plan.message.to_string().contains(advice),
             "{step:?}: {}",
             plan.message
         );
@@ -330,6 +334,7 @@ fn a_mark_counts_only_for_its_own_attempt_and_not_after_that_was_given_up() {
         assert!(
             decide(&observation)
                 .message
+                .to_string()
                 .contains("force orders by a Failover with resumeDatabases")
         );
         twin(&mut observation.stage).leads = true;
@@ -370,7 +375,7 @@ fn a_follower_whose_upgrade_has_not_begun_touches_nothing() {
     assert!(decide(&observation).is_empty());
     twin(&mut observation.production).leads = true;
     assert!(
-        decide(&observation).message.contains("[TwinNotReady]"),
+        decide(&observation).message.to_string().contains("[TwinNotReady]"),
         "after a hand-over it does the work itself"
     );
 }

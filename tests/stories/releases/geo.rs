@@ -99,6 +99,10 @@ async fn another_attempt_waits_until_the_field_and_the_link_of_the_stage_are_gon
     says(&stage, "before another attempt, run DROP AVAILABILITY GROUP").await;
     stage.check(!stage.rows_of("orders-v2-1").await.is_empty(), "the stage was emptied");
     let statement = statement_of(&stage, "orders-v2").await;
+    let is_ready = |stage: &Stage| {
+        condition_of(&stage.object_of("orders-v2"), "Synchronized").unwrap().0 == "True"
+    };
+    stage.until("a synchronized stage", seconds(60), is_ready).await;
     let mut replicas = ["orders-v2-0", "orders-v2-1", "orders-v2-2"];
     replicas.sort_by_key(|pod| **pod != stage.primary_of("orders-v2"));
     for pod in replicas {

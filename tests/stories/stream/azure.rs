@@ -154,7 +154,7 @@ async fn an_import_follows_a_container_of_several_pages_and_warns_before_its_tok
             BackupReport::Protection(_) => None,
         })
         .await;
-    assert!(report.key_expiry.unwrap().contains(&format!("expires at {tomorrow:.0}")));
+    assert!(report.key_expiry.unwrap().to_string().contains(&format!("expires at {tomorrow:.0}")));
 
     on_source("INSERT INTO sales.dbo.t VALUES (1)").await;
     on_source(&format!(

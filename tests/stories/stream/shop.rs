@@ -90,7 +90,7 @@ pub fn done(outcome: JobOutcome) -> JobResult {
 #[track_caller]
 pub fn failed(outcome: JobOutcome, cause: BackupFault, words: &str) {
     assert!(
-        matches!(&outcome, JobOutcome::Failed(it) if it.cause == cause && it.message.contains(words)),
+        matches!(&outcome, JobOutcome::Failed(it) if it.cause == cause && it.message.to_string().contains(words)),
         "{outcome:?}"
     );
 }
@@ -252,6 +252,7 @@ impl Shop {
         find(&self.report("shop", &format!("{cause:?}"), |report| find(report).is_some()).await)
             .unwrap()
             .message
+            .to_string()
     }
 
     /// The folder of `shop` in the store's path, and what is in it.

@@ -153,7 +153,10 @@ fn tells_reasons(healthy: &Observation) {
         let mut seen = healthy.clone();
         change(&mut seen);
         let report = twin::report(&seen).unwrap();
-        assert!(report.reason == reason && report.message.contains(words), "{words}: {report:?}");
+        assert!(
+            report.reason == reason && report.message.to_string().contains(words),
+            "{words}: {report:?}"
+        );
     }
     let mut queued = healthy.clone();
     copies(&mut queued).for_each(|it| it.send_queue = 3);

@@ -69,7 +69,7 @@ pub fn new_remedy(
     let reason: Reason = find(&after.conditions, ConditionType::Ready)?.reason.parse().ok()?;
     let is_urgent = diagnosis.outage && !reason.has(Effect::Electing);
     let is_due = is_urgent || remedy.command.is_some() && reason != Reason::Paused;
-    (is_due && old != Some(remedy)).then(|| diagnosis.to_string())
+    (is_due && old != Some(remedy)).then(|| diagnosis.message().to_string())
 }
 
 /// The events for new passwords that have reached every replica. A Secret's version also changes

@@ -29,7 +29,7 @@ use crate::{
         report::{Report, blocks_writes},
     },
     model::{
-        DatabaseName, ReplicaName,
+        DatabaseName, Message, ReplicaName,
         condition::ConditionType,
         diagnosis::Diagnosis,
         format::Format,
@@ -105,13 +105,13 @@ pub fn status(
         wanted => format!("{} -> {wanted}", report.commit_quorum),
     };
     let of_twin = decide::twin::report(observation);
-    let mut conditions =
-        [conditions(report, spec.error()), backups::conditions(observation, before)].concat();
+    let mut diagnosis = report.diagnosis.clone();
+    let mut conditions = conditions(report, spec.error());
+    conditions.extend(backups::conditions(observation, before, &mut diagnosis));
+    of_twin.iter().for_each(|twin| diagnosis.note(ConditionType::TwinFollows, &twin.message));
     conditions.extend(of_twin.as_ref().map(twin::follows));
     conditions.extend(backups::imported(observation));
-    let invalid = spec
-        .error()
-        .map(|error| Warning { reason: Reason::InvalidSpec.to_string(), message: error.into() });
+    let invalid = spec.error().map(|error| Warning::new(Reason::InvalidSpec, &error.into()));
     let kept = if observation.group.failover_only { before } else { None };
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     let finding = only_copies::of(observation);
@@ -131,7 +131,7 @@ pub fn status(
         format: before.and_then(|status| status.format).max(Some(Format::CURRENT)),
         failover: Some(failover_word(report)),
         conditions: renew(old, conditions, generation, wall),
-        diagnosis: Some(report.diagnosis.clone()),
+        diagnosis: Some(diagnosis),
         role: observation.record.is_some().then(|| decide::role::of(observation)),
         primary: report.primary.as_ref().map(ToString::to_string),
         synced: Some(report.synced.clone()),
@@ -182,7 +182,7 @@ pub fn status(
 pub fn refused(
     object: &AvailabilityGroup,
     reason: Reason,
-    message: &str,
+    message: &Message,
     wall: Timestamp,
 ) -> AvailabilityGroupStatus {
     let before = object.status.clone().unwrap_or_default();
@@ -190,8 +190,13 @@ pub fn refused(
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
         failover: Some(reason.to_string()),
-        conditions: renew(&before.conditions, stalled(reason, message), generation, wall),
-        diagnosis: Some(Diagnosis::of_message(message)),
+        conditions: renew(
+            &before.conditions,
+            stalled(reason, &message.to_string()),
+            generation,
+            wall,
+        ),
+        diagnosis: Some(Diagnosis::new(message)),
         election: None,
         upgrade: None,
         hibernation: None,
@@ -345,10 +350,7 @@ fn warnings(observation: &Observation, report: &Report, before: Before<'_>) -> V
         .filter(|warning| unread && warning.reason == Reason::LogBackupOverdue.as_str());
     let mut listed = BTreeSet::new();
     let first = report.warnings.iter().filter(|(reason, _)| listed.insert(*reason));
-    first
-        .map(|(reason, message)| Warning { reason: reason.to_string(), message: message.clone() })
-        .chain(kept.cloned())
-        .collect()
+    first.map(|(reason, message)| Warning::new(reason, message)).chain(kept.cloned()).collect()
 }
 
 /// Builds `status.lastFailover` for a completed change of primary.

@@ -5,7 +5,7 @@ use super::{
     lines::History,
     receipt::{Catalogue, EPOCHS_PER_ERA, Receipt, StoredObject, catalogues, is_folder_of},
 };
-use crate::model::{DatabaseName, GroupName, Lsn, name::hash};
+use crate::model::{DatabaseName, GroupName, Lsn, Message, name::hash};
 use jiff::{SignedDuration, Timestamp};
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -148,7 +148,7 @@ impl Archive {
         &self,
         database: &DatabaseName,
         moment: Option<Timestamp>,
-    ) -> Result<(String, RestorePlan), String> {
+    ) -> Result<(String, RestorePlan), Message> {
         let way = |folder: &ArchiveFolder| Some((folder.path.clone(), folder.chain.plan(moment)?));
         let found = match moment {
             Some(moment) => {
@@ -160,9 +160,9 @@ impl Archive {
             return Ok(found);
         }
         if self.of(database).next().is_none() {
-            return Err(format!(
-                "there is no full backup of {database}. To fix: check the bucket, path, group and \
-                 database name"
+            return Err(Message::with_remedy(
+                format!("there is no full backup of {database}"),
+                "check the bucket, path, group and database name",
             ));
         }
         let mut ends = BTreeSet::new();
@@ -184,33 +184,34 @@ impl Archive {
         }
         let Some(moment) = moment else {
             let last = ends.last().map_or_else(|| "none".into(), ToString::to_string);
-            return Err(format!(
-                "the latest state of {database} cannot be restored: no data backup chains to its \
-                 newest log, or it is not in the group's newest backup line. To fix: choose a \
-                 point in time (latest restorable: {last})"
+            return Err(Message::with_remedy(
+                format!(
+                    "the latest state of {database} cannot be restored: no data backup chains to \
+                     its newest log, or it is not in the group's newest backup line"
+                ),
+                format!("choose a point in time (latest restorable: {last})"),
             ));
         };
         let nearest = match (ends.range(..moment).next_back(), ends.range(moment..).next()) {
-            (Some(before), Some(after)) => {
-                format!(
-                    "its backups have a gap between {before} and {after}. To fix: choose one of \
-                     those times"
-                )
-            }
-            (Some(last), None) => {
-                format!(
-                    "its backups end at {last}. To fix: wait for a log backup that reaches your \
-                     time; only if none will come, choose that time, and lose what came later"
-                )
-            }
-            (None, Some(first)) => {
-                format!("its backups begin at {first}. To fix: choose that time or later")
-            }
-            (None, None) => {
-                "no log backup follows its full backup. To fix: omit the point in time".into()
-            }
+            (Some(before), Some(after)) => Message::with_remedy(
+                format!("its backups have a gap between {before} and {after}"),
+                "choose one of those times",
+            ),
+            (Some(last), None) => Message::with_remedy(
+                format!("its backups end at {last}"),
+                "wait for a log backup that reaches your time; only if none will come, choose that \
+                 time, and lose what came later",
+            ),
+            (None, Some(first)) => Message::with_remedy(
+                format!("its backups begin at {first}"),
+                "choose that time or later",
+            ),
+            (None, None) => Message::with_remedy(
+                "no log backup follows its full backup",
+                "omit the point in time",
+            ),
         };
-        Err(format!("{database} cannot be restored to {moment}: {nearest}"))
+        Err(nearest.prefixed(format!("{database} cannot be restored to {moment}: ")))
     }
 }
 

@@ -7,7 +7,7 @@ use super::{
     receipt::Receipt,
 };
 use crate::model::{
-    DatabaseName, Lsn,
+    DatabaseName, Lsn, Message,
     backup::{BackupFault, Coverage, DataBackup, Hole, Policy, Problem},
 };
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
@@ -123,7 +123,7 @@ impl Situation<'_> {
 
     /// A sentence about backups that the last report had, and that retention would have kept.
     /// `from` is the first moment now.
-    fn vanished(&self, chain: &Chain, from: Option<Timestamp>) -> Option<String> {
+    fn vanished(&self, chain: &Chain, from: Option<Timestamp>) -> Option<Message> {
         let is_gone = |ended: &Timestamp| !chain.stored.contains(ended);
         let lacks_log = |ended: &Timestamp| {
             chain.data().iter().any(|it| it.ended == *ended && !chain.goes_on_from(it))
@@ -147,10 +147,10 @@ impl Situation<'_> {
                     format!("the data backup from {gone} is missing")
                 }
             };
-        Some(format!(
-            "backups of {} have vanished from the bucket: {what}. To fix: find out what deletes \
-             them, and check that no lifecycle rule is shorter than retentionDays plus nine days",
-            self.name
+        Some(Message::with_remedy(
+            format!("backups of {} have vanished from the bucket: {what}", self.name),
+            "find out what deletes them, and check that no lifecycle rule is shorter than \
+             retentionDays plus nine days",
         ))
     }
 
@@ -165,26 +165,25 @@ impl Situation<'_> {
         {
             return Some(failure.clone());
         }
-        let why = match log {
-            _ if self.database.pressure.waits_for_seeding() => {
-                ": the last seeding failed, so log backups wait until the current one ends".into()
-            }
-            Some(failure) => format!(": {}", failure.message),
-            None => String::new(),
+        let because = |fact: String| match log {
+            _ if self.database.pressure.waits_for_seeding() => Message::from(format!(
+                "{fact}: the last seeding failed, so log backups wait until the current one ends"
+            )),
+            Some(failure) => failure.message.clone().map_cause(|why| format!("{fact}: {why}")),
+            None => fact.into(),
         };
         let (cause, message) = match (to, broken_by) {
             (None, _) => (
                 BackupFault::FirstBackup,
-                format!("the first backup of {name} is not complete yet{why}"),
+                because(format!("the first backup of {name} is not complete yet")),
             ),
             (_, Some(by)) => {
                 let by = if by.is_empty() { by } else { format!(" (taken by {by})") };
-                let remedy = "a data backup bridges the gap. To fix: make sure nothing else backs \
-                              up this log or deletes files";
-                (
-                    BackupFault::LogChainBroken,
-                    format!("a log backup of {name} is not in the bucket{by}; {remedy}"),
-                )
+                let fact = format!(
+                    "a log backup of {name} is not in the bucket{by}; a data backup bridges the gap"
+                );
+                let remedy = "make sure nothing else backs up this log or deletes files";
+                (BackupFault::LogChainBroken, Message::with_remedy(fact, remedy))
             }
             (Some(to), _)
                 if self.now.duration_since(to).as_secs_f64()
@@ -192,7 +191,7 @@ impl Situation<'_> {
             {
                 (
                     BackupFault::LogBackupLate,
-                    format!("the log of {name} was last backed up at {to}{why}"),
+                    because(format!("the log of {name} was last backed up at {to}")),
                 )
             }
             _ => return None,
@@ -218,32 +217,41 @@ impl Situation<'_> {
                 self.now.duration_since(to).as_secs_f64() / 3600.0 * *free as f64 / *unsaved as f64;
             format!(", with about {hours:.1} hours left at {}", second(self.now))
         });
-        let message = format!(
-            "{begin}{}. To fix: get backups working, or enlarge the volume",
-            left.unwrap_or_default()
+        let message = Message::with_remedy(
+            format!("{begin}{}", left.unwrap_or_default()),
+            "get backups working, or enlarge the volume",
         );
         Problem::new(BackupFault::LogGrowing, message)
     }
 
     fn clocks(&self) -> Option<Problem> {
-        let message = "the clocks of the primary and the backup pod differ by over a minute, and \
-                       restores use the primary's. To fix: synchronize the node clocks";
+        let message = Message::with_remedy(
+            "the clocks of the primary and the backup pod differ by over a minute, and restores \
+             use the primary's",
+            "synchronize the node clocks",
+        );
         let differ = self.now.duration_since(self.own_now).abs() > CLOCK_SKEW_THRESHOLD;
-        differ.then(|| Problem::new(BackupFault::ClocksDiffer, message.into()))
+        differ.then(|| Problem::new(BackupFault::ClocksDiffer, message))
     }
 
     fn encrypted(&self) -> Option<Problem> {
         let name = self.name;
         let pressure = &self.database.pressure;
         let message = match &pressure.encryptor {
-            Some(certificate) => format!(
-                "{name} cannot be restored without certificate {certificate}, which is not backed \
-                 up. To fix: run BACKUP CERTIFICATE, keep its files outside this cluster, and \
-                 list a Secret with them in spec.encryption.certificates"
+            Some(certificate) => Message::with_remedy(
+                format!(
+                    "{name} cannot be restored without certificate {certificate}, which is not \
+                     backed up"
+                ),
+                "run BACKUP CERTIFICATE, keep its files outside this cluster, and list a Secret \
+                 with them in spec.encryption.certificates",
             ),
-            None if pressure.master_key => format!(
-                "after a restore, the master key of {name} opens only with its password, which is \
-                 not backed up. To fix: keep that password outside this cluster"
+            None if pressure.master_key => Message::with_remedy(
+                format!(
+                    "after a restore, the master key of {name} opens only with its password, which \
+                     is not backed up"
+                ),
+                "keep that password outside this cluster",
             ),
             None => return None,
         };

@@ -10,11 +10,11 @@ use crate::{
         diagnose::{View, list},
         observation::{DatabaseFacts, Work},
         proof::{Successor, superseded},
-        step::CutoverStep,
+        step::{NEEDS_BACKUP, OnRefusal, RestoredStep},
         twin, versions,
     },
     model::{
-        DatabaseName, Mode, ReplicaName,
+        DatabaseName, Message, Mode, ReplicaName,
         cutover::{CutoverDatabase, CutoverRecord},
         import::CutoverMode,
         position::Position,
@@ -24,14 +24,6 @@ use crate::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use std::time::Duration;
 
-/// A copy cannot join: it is not recovered far enough, not rolled forward far enough, or lacks log.
-pub const CANNOT_JOIN: [i32; 3] = [1408, 1412, 1478];
-/// ADD DATABASE asks for a backup first.
-pub const NEEDS_BACKUP: i32 = 1475;
-/// The secondary is not connected, or has not heard of the database.
-const NOT_YET: [i32; 2] = [35_250, 41_132];
-/// Any other error of SQL Server counts as a refusal after this time.
-const CUTOVER_REFUSAL_THRESHOLD: Duration = Duration::from_mins(2);
 /// An instance may hide a database while that recovers. A copy counts as dropped only this long
 /// after the start of the cutover and of the instance.
 const HIDDEN_DATABASE_GRACE_PERIOD: Duration = Duration::from_mins(2);
@@ -162,12 +154,11 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
     let primary = view.record.primary();
     let mut events = Vec::new();
     for (name, database) in &mut cutover.databases {
-        let refusal = |replica: &ReplicaName| {
-            let failure =
-                observation.failure(replica.as_str(), Work::JoinRestored(name.clone()))?;
-            Some((failure.number?, failure))
+        let failure = |replica: &ReplicaName| {
+            observation.failure(replica.as_str(), Work::JoinRestored(name.clone()))
         };
-        database.needs_backup |= refusal(primary).is_some_and(|(number, _)| number == NEEDS_BACKUP);
+        database.needs_backup |=
+            failure(primary).is_some_and(|failure| failure.number == Some(NEEDS_BACKUP));
         // Without FULL recovery there was no log chain that the copies could go on with.
         let is_simple =
             copy(view, primary, name).is_some_and(|it| it.state == "ONLINE" && !it.full_recovery);
@@ -176,11 +167,8 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
             if replica == primary {
                 return true;
             }
-            let refused = refusal(replica).filter(|(number, failure)| {
-                CANNOT_JOIN.contains(number)
-                    || failure.lasting >= CUTOVER_REFUSAL_THRESHOLD && !NOT_YET.contains(number)
-            });
-            if let Some((_, failure)) = refused.filter(|_| is_added(view, name)) {
+            let refused = failure(replica).filter(|failure| OnRefusal::Seed.is_refused(failure));
+            if let Some(failure) = refused.filter(|_| is_added(view, name)) {
                 let message = format!(
                     "SQL Server refused to join the restored copy of {name} on {replica} ({}); \
                      seeding instead",
@@ -217,7 +205,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
     events
 }
 
-fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: CutoverStep) -> Step {
+fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: RestoredStep) -> Step {
     Step::Cutover {
         replica: replica.clone(),
         database: name.clone(),
@@ -249,17 +237,17 @@ fn on_primary(view: &View<'_>, cutover: &CutoverRecord, has_logins: bool) -> Vec
                 let mut waiting = added.remote.iter().filter(|(_, state)| *state == SYNCHRONIZING);
                 waiting
                     .any(|(replica, _)| view.mode_of(replica) == Mode::Synchronous)
-                    .then_some(CutoverStep::CheckpointRestored)
+                    .then_some(RestoredStep::CheckpointRestored)
             }
             _ if !database.copies.contains(primary) => None,
-            (None, "RESTORING") => Some(CutoverStep::RecoverRestored {
+            (None, "RESTORING") => Some(RestoredStep::RecoverRestored {
                 keep_cdc: database.keep_cdc,
                 enable_broker: database.enable_broker,
             }),
             // From the first ADD DATABASE until the joins, no other replica could be promoted. An
             // owner stays only if its login is there by then.
             (None, "ONLINE") if cutover.recovered.is_some() && has_logins => {
-                Some(CutoverStep::AddRestored { backs_up_first: database.needs_backup })
+                Some(RestoredStep::AddRestored { backs_up_first: database.needs_backup })
             }
             _ => None,
         };
@@ -279,13 +267,13 @@ fn on_secondaries(view: &View<'_>, cutover: &CutoverRecord) -> Vec<Step> {
         });
         for (name, database) in next {
             let next = if database.copies.contains(replica) {
-                Some(CutoverStep::JoinRestored)
+                Some(RestoredStep::JoinRestored)
             } else {
                 let copy = Position { database: name.clone(), fork: None, lsn: None };
                 let why = "it holds only backup data and cannot join, so it is seeded instead";
                 superseded(copy, primary.as_str(), Successor::Vouched(why))
                     .ok()
-                    .map(CutoverStep::DropRestored)
+                    .map(RestoredStep::DropRestored)
             };
             steps.extend(next.map(|next| step(view, replica, name, next)));
         }
@@ -316,7 +304,7 @@ fn may_open(view: &View<'_>, cutover: &CutoverRecord, quorum: u32) -> bool {
 }
 
 /// What the cutover waits for. `None`: none runs.
-pub fn state(observation: &Observation) -> Option<(Reason, String)> {
+pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     let cutover = observation.running_cutover()?;
     let view = &View::of(observation)?;
     let primary = view.record.primary();
@@ -330,10 +318,13 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
         "if no application has written to the group, delete it and its volumes, and only then {then}"
     );
     if is_abandoned(observation) {
-        let message = format!(
+        let message = Message::with_remedy(
             "the volumes hold the unfinished cutover of a deleted group, and the source may have \
-             changed since. To fix: {way_back}; or set spec.importFrom.cutover to Now, which \
-             opens them without any later backup"
+             changed since",
+            format!(
+                "{way_back}; or set spec.importFrom.cutover to Now, which opens them without any \
+                 later backup"
+            ),
         );
         return Some((Reason::RestoreFailed, message));
     }
@@ -342,11 +333,11 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
             "the cutover waits for a primary; SQL Server promotes no replica whose copies have \
              not joined. Should {primary} be lost: {way_back}"
         );
-        return Some((Reason::CuttingOver, message));
+        return Some((Reason::CuttingOver, message.into()));
     };
     let Some((name, database)) = cutover.databases.iter().find(|(name, _)| !is_added(view, name))
     else {
-        return Some((Reason::CuttingOver, joining_in_words(view, cutover)));
+        return Some((Reason::CuttingOver, joining_in_words(view, cutover).into()));
     };
     let copy = copy(view, primary, name);
     let has_not_joined = own.databases.contains_key(name)
@@ -356,8 +347,10 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
         let others =
             list(database.copies.iter().filter(|it| *it != primary)).filter(|_| !has_not_joined);
         let remedy = others.map_or(way_back, |it| format!("fail over to one of {it}"));
-        let message =
-            format!("the primary {primary} has no usable copy of {name}. To fix: {remedy}");
+        let message = Message::with_remedy(
+            format!("the primary {primary} has no usable copy of {name}"),
+            remedy,
+        );
         return Some((Reason::RestoreFailed, message));
     }
     let message = match copy.map(|it| it.state.as_str()) {
@@ -368,7 +361,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
         Some("ONLINE") => format!("adding {name} to the group"),
         _ => format!("recovering {name} on {primary}"),
     };
-    Some((Reason::CuttingOver, message))
+    Some((Reason::CuttingOver, message.into()))
 }
 
 fn joining_in_words(view: &View<'_>, cutover: &CutoverRecord) -> String {

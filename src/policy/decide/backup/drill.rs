@@ -4,6 +4,7 @@ use super::{Reason, jobs, recoverable};
 use crate::{
     decide::{Observation, observation::LastDrill},
     model::{
+        Message,
         backup::{JobOutcome, PodTask},
         backup_spec::{Backup, Job, JobKind},
         name::hash,
@@ -66,7 +67,7 @@ pub fn last(observation: &Observation) -> Option<LastDrill> {
 }
 
 /// Whether a recent drill has succeeded. `None`: the spec asks for none.
-pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
+pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
     let backup = observation.backup_spec()?;
     let schedule = &backup.drill.as_ref()?.schedule;
     let waits =
@@ -75,7 +76,7 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     let Some(last) = last(observation).filter(|last| last.settings == settings(backup)) else {
         return Some((
             Reason::FirstDrill,
-            format!("no drill has finished with these settings yet; {}", next()),
+            format!("no drill has finished with these settings yet; {}", next()).into(),
         ));
     };
     let second = schedule
@@ -84,11 +85,14 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     Some(match &last.outcome {
         Err(why) => (
             Reason::DrillFailed,
-            format!("{why}; to retry now, change anything in spec.backup.drill"),
+            why.clone().with_advice("to retry now, change anything in spec.backup.drill"),
         ),
-        Ok(_) if second.is_some_and(|second| second < now(observation)) => {
-            (Reason::DrillOverdue, format!("the last drill ended at {}; {}", last.at, next()))
+        Ok(_) if second.is_some_and(|second| second < now(observation)) => (
+            Reason::DrillOverdue,
+            format!("the last drill ended at {}; {}", last.at, next()).into(),
+        ),
+        Ok(done) => {
+            (Reason::DrillSucceeded, format!("restored and checked {}", done.in_words()).into())
         }
-        Ok(done) => (Reason::DrillSucceeded, format!("restored and checked {}", done.in_words())),
     })
 }

@@ -44,7 +44,10 @@ pub fn in_words(observation: &Observation, job: &Job) -> String {
         },
         Some(state) if state.is_running() => format!("{name} is running"),
         Some(JobState::Runs(why)) => {
-            format!("the pod of {name} is not running yet: {}", wrong_secret.unwrap_or(why))
+            format!(
+                "the pod of {name} is not running yet: {}",
+                wrong_secret.map_or_else(|| why.clone(), ToString::to_string)
+            )
         }
         Some(JobState::Ended(_)) => format!("{name} has ended"),
     }

@@ -86,7 +86,7 @@ pub fn ask(view: &View<'_>) -> StoreAnswer {
         Some(JobOutcome::Failed(problem)) => {
             let is_due = jobs::facts(observation, &job).is_some_and(|it| it.lasting >= RETRY_DELAY);
             StoreAnswer::Unknown(
-                problem.message.clone(),
+                problem.message.cause().into(),
                 is_due.then_some(Step::DeleteJob(JobKind::Check)),
             )
         }

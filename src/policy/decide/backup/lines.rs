@@ -8,7 +8,7 @@ use super::{
 use crate::{
     decide::diagnose::list,
     model::{
-        GroupName, GroupRole,
+        GroupName, GroupRole, Message,
         group_role::RoleRecord,
         line::{Line, LineNote, LineRecord, Owner, Predecessor, Retirement},
     },
@@ -177,7 +177,7 @@ impl Lines {
         owner: &Owner,
         named: Option<&str>,
         is_standing: bool,
-    ) -> Result<History, String> {
+    ) -> Result<History, Message> {
         // Who names a retired line, or writes it, knows that it stands still.
         let whole = |line: Option<&Line>| {
             let mut history = self.ancestry(line);
@@ -190,10 +190,12 @@ impl Lines {
             return Ok(if is_own { whole(line) } else { self.ancestry(line) });
         };
         let Some(line) = self.get(name) else {
-            return Err(format!(
-                "there is no backup line {name}. To fix: correct restoreFrom.line (--line) or \
-                 store.path; lines found: {}",
-                listed(&self.newest())
+            return Err(Message::with_remedy(
+                format!("there is no backup line {name}"),
+                format!(
+                    "correct restoreFrom.line (--line) or store.path; lines found: {}",
+                    listed(&self.newest())
+                ),
             ));
         };
         let mut later = self.newest();
@@ -203,11 +205,13 @@ impl Lines {
                 && it.began() > line.last_written()
         });
         if is_standing && !later.is_empty() {
-            return Err(format!(
-                "backup line {name} continues in {}, so the setting may be left over from an \
-                 earlier restore. To fix: remove restoreFrom.line, or reapply the group without \
-                 orCreate",
-                listed(&later)
+            return Err(Message::with_remedy(
+                format!(
+                    "backup line {name} continues in {}, so the setting may be left over from an \
+                     earlier restore",
+                    listed(&later)
+                ),
+                "remove restoreFrom.line, or reapply the group without orCreate",
             ));
         }
         Ok(whole(Some(line)))
@@ -215,7 +219,7 @@ impl Lines {
 
     /// The object's own line, or else the one line of its namespace that no other has followed.
     /// Lines of other namespaces count only if it has none.
-    fn meant(&self, owner: &Owner) -> Result<Option<&Line>, String> {
+    fn meant(&self, owner: &Owner) -> Result<Option<&Line>, Message> {
         if let Some(own) = self.own(owner) {
             return Ok(Some(own));
         }
@@ -230,7 +234,8 @@ impl Lines {
                  restoreFrom.line (--line) to one of {}",
                 owner.namespace,
                 listed(&all)
-            ));
+            )
+            .into());
         }
         // A line without a record may be ours. That another namespace has begun one since does not
         // end it.
@@ -242,9 +247,9 @@ impl Lines {
         {
             [] => Ok(None),
             [one] => Ok(Some(one)),
-            several => Err(format!(
-                "several backup lines match. To fix: set restoreFrom.line (--line) to one of {}",
-                listed(several)
+            several => Err(Message::with_remedy(
+                "several backup lines match",
+                format!("set restoreFrom.line (--line) to one of {}", listed(several)),
             )),
         }
     }

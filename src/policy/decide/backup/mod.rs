@@ -41,7 +41,7 @@ use super::{
     diagnose::View,
     part::{Addition, Finding},
 };
-use crate::model::backup_spec::JobKind;
+use crate::model::{Message, backup_spec::JobKind};
 
 /// The steps for the Jobs of a group whose primary serves, and the state of its restore.
 /// `condition` is the reason that the group has without them.
@@ -64,17 +64,17 @@ pub fn jobs(view: &View<'_>, condition: super::Reason) -> Addition {
 
 /// Condition `Imported`. `None`: the spec asks for no import. `awaited` says which logins and jobs
 /// a cutover waits for.
-pub fn imported(observation: &Observation, awaited: Option<String>) -> Option<(Reason, String)> {
+pub fn imported(observation: &Observation, awaited: Option<Message>) -> Option<(Reason, Message)> {
     let job = import::job(observation)?;
     if let Some(why) = import::why_nothing(observation) {
-        return Some((Reason::NothingImported, why.to_string()));
+        return Some((Reason::NothingImported, why));
     }
     if let Some(result) = import::result(observation) {
-        return Some((Reason::Imported, result));
+        return Some((Reason::Imported, result.into()));
     }
     Some(match cutover::state(observation) {
         Some((super::Reason::CuttingOver, message)) => {
-            (Reason::CuttingOver, awaited.map(|it| format!("{it}; {message}")).unwrap_or(message))
+            (Reason::CuttingOver, awaited.unwrap_or_default().and(message))
         }
         Some((_, message)) => (Reason::ImportFailed, message),
         None => {

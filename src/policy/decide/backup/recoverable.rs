@@ -4,7 +4,7 @@ use super::{Reason, lines::written_beside, pending};
 use crate::{
     decide::{Observation, diagnose::list, observation::Reported, role, twin},
     model::{
-        DatabaseName, GroupRole,
+        DatabaseName, GroupRole, Message,
         backup::{BackupReport, Coverage, LOGIN, REPORT_INTERVAL},
         line::Inventory,
         version::major,
@@ -123,7 +123,7 @@ pub fn reports(observation: &Observation) -> Option<BTreeMap<&DatabaseName, &Cov
 
 /// Whether every database can go back to a recent moment, and why not. `None`: the last answer
 /// stands, because the pod could not report yet.
-pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
+pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
     let backup = observation.backup_spec()?;
     let facts = &observation.backups;
     let version = observation.primary().map(|own| &own.server.version);
@@ -131,9 +131,9 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
     if let Some(old) = version
         .filter(|version| major(version).is_some_and(|major| major < MIN_MAJOR_VERSION_FOR_S3))
     {
-        let message = format!(
-            "SQL Server {old} cannot back up to S3. To fix: set spec.image to 2022 or later, or use \
-             Azure Blob Storage"
+        let message = Message::with_remedy(
+            format!("SQL Server {old} cannot back up to S3"),
+            "set spec.image to 2022 or later, or use Azure Blob Storage",
         );
         return Some((Reason::Unsupported, message));
     }
@@ -141,7 +141,7 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
         return Some((Reason::StoreRefused, wrong.clone()));
     }
     if let Some(why) = paused(observation) {
-        return Some((Reason::BackupPaused, why.to_string()));
+        return Some((Reason::BackupPaused, why.to_string().into()));
     }
     let Some(all) = reports(observation) else { return without_reports(observation) };
     let problems = all.iter().filter_map(|(name, report)| Some((*name, report.problem.as_ref()?)));
@@ -149,10 +149,13 @@ pub fn condition(observation: &Observation) -> Option<(Reason, String)> {
         return Some((problem.cause.into(), about(name, &problem.message)));
     }
     let seconds = 2 * backup.policy.log_interval.as_secs();
-    Some((Reason::Continuous, format!("every database is restorable to within {seconds} s of now")))
+    Some((
+        Reason::Continuous,
+        format!("every database is restorable to within {seconds} s of now").into(),
+    ))
 }
 
-fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
+fn without_reports(observation: &Observation) -> Option<(Reason, Message)> {
     let facts = &observation.backups;
     if observation.known_databases.is_empty() && databases(observation).next().is_none() {
         return Some((Reason::FirstBackup, "the group has no database yet".into()));
@@ -164,7 +167,10 @@ fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
             let message = "the backup pod has not reported since the pause";
             return facts.was_paused.then(|| (Reason::BackupPaused, message.into()));
         };
-        return Some((Reason::FirstBackup, format!("{new} has no backup in this bucket yet")));
+        return Some((
+            Reason::FirstBackup,
+            format!("{new} has no backup in this bucket yet").into(),
+        ));
     }
     let is_reported =
         |name| facts.reports.get(name).is_some_and(|row| fresh(observation, row).is_some());
@@ -177,15 +183,15 @@ fn without_reports(observation: &Observation) -> Option<(Reason, String)> {
     let group = &observation.group.name;
     let namespace = &observation.group.namespace;
     let why = if facts.silence.is_empty() { String::new() } else { format!(": {}", facts.silence) };
-    let message = format!(
-        "backup status is unknown because the backup pod is not reporting{why}. To fix: check \
-         its events, and run kubectl logs deployment/{group}-backup -n {namespace}"
+    let message = Message::with_remedy(
+        format!("backup status is unknown because the backup pod is not reporting{why}"),
+        format!("check its events, and run kubectl logs deployment/{group}-backup -n {namespace}"),
     );
     Some((Reason::BackupSilent, message))
 }
 
 /// What a person should know besides, one sentence for each reason.
-pub fn warnings(reports: &BTreeMap<&DatabaseName, &Coverage>) -> BTreeMap<Reason, String> {
+pub fn warnings(reports: &BTreeMap<&DatabaseName, &Coverage>) -> BTreeMap<Reason, Message> {
     let all = reports
         .iter()
         .rev()
@@ -201,21 +207,23 @@ pub fn inventory<'a>(
     reports.values().find_map(|report| report.line.as_ref().zip(report.inventory.as_ref()))
 }
 
-fn shared_path(reports: &BTreeMap<&DatabaseName, &Coverage>) -> Option<String> {
+fn shared_path(reports: &BTreeMap<&DatabaseName, &Coverage>) -> Option<Message> {
     let (own, Inventory { at, lines, .. }) = inventory(reports)?;
     let others = written_beside(lines.iter().find(|line| line.name == *own)?, lines, *at);
     let others = others.map(|it| {
         format!("line {:.8} of namespace {:.63}", it.name, it.namespace().unwrap_or("unknown"))
     });
-    Some(format!(
-        "another group of this name backs up to the same path: {}. To fix: change \
-         spec.backup.store.path on one of them",
-        list(others.collect::<BTreeSet<_>>().into_iter().take(3))?
+    Some(Message::with_remedy(
+        format!(
+            "another group of this name backs up to the same path: {}",
+            list(others.collect::<BTreeSet<_>>().into_iter().take(3))?
+        ),
+        "change spec.backup.store.path on one of them",
     ))
 }
 
 /// A sentence of the pod that names its database. An attacker on the instance may have written it,
 /// so it is cut short.
-fn about(database: &DatabaseName, message: &str) -> String {
-    format!("{database}: {message:.900}")
+fn about(database: &DatabaseName, message: &Message) -> Message {
+    message.clone().map_cause(|cause| format!("{database}: {cause:.900}"))
 }

@@ -8,7 +8,7 @@ use crate::{
         role,
     },
     model::{
-        GroupRole,
+        GroupRole, Message,
         backup::{BackupFault, JobOutcome, PodTask, Problem},
         backup_spec::{Job, JobKind},
     },
@@ -67,13 +67,14 @@ pub fn answers(observation: &Observation, obstacle: Option<decide::Reason>) -> V
 }
 
 fn state(observation: &Observation, request: &BackupRequest) -> RequestState {
-    let refused = |cause, message: String| {
-        let answer = format!("{message}; then create a new Backup");
+    let refused = |cause, message: Message| {
+        let answer = message.clone().with_advice("then create a new Backup").to_string();
         RequestState::Ended(JobOutcome::Failed(Problem::new(cause, message)), answer)
     };
     let name = &observation.group.name;
     let Some(backup) = &observation.group.backups.backup else {
-        let message = format!("{name} has no object store. To fix: set its spec.backup");
+        let message =
+            Message::with_remedy(format!("{name} has no object store"), "set its spec.backup");
         return refused(BackupFault::Unsupported, message);
     };
     let task = match request.is_log {
@@ -106,7 +107,7 @@ fn state(observation: &Observation, request: &BackupRequest) -> RequestState {
     }
     if jobs::facts(observation, &job).is_none() {
         if let Some(why) = observation.backups.wrong_secrets.get(&backup.store.secret) {
-            return RequestState::Waits(why.clone());
+            return RequestState::Waits(why.to_string());
         }
         if recoverable::reports(observation).is_none() {
             let why = format!("no backup status yet; see condition Recoverable of {name}");
@@ -152,14 +153,16 @@ pub fn review(observation: &Observation) -> Option<Step> {
     let days = backup.policy.retention_days.max(taken.keep_days.unwrap_or_default());
     let (cause, why) =
         match inventory.at.duration_since(taken.done.moment).as_hours() / 24 >= i64::from(days) {
-            true => (BackupFault::BackupExpired, format!("it expired after {days} days")),
+            true => (BackupFault::BackupExpired, format!("it expired after {days} days").into()),
             false => (
                 BackupFault::BackupVanished,
-                "it has not expired. To fix: find out what deleted them, and create a new Backup"
-                    .into(),
+                Message::with_remedy(
+                    "it has not expired",
+                    "find out what deleted them, and create a new Backup",
+                ),
             ),
         };
-    let message = format!("files of Backup {request} are missing in {place}; {why}");
+    let message = why.prefixed(format!("files of Backup {request} are missing in {place}; "));
     let outcome = Some(JobOutcome::Failed(Problem::new(cause, message.clone())));
-    Some(Step::UpdateBackupStatus { request, outcome, message })
+    Some(Step::UpdateBackupStatus { request, outcome, message: message.to_string() })
 }

@@ -12,7 +12,7 @@ use crate::{
         twin::{self, copies},
     },
     model::{
-        DatabaseName, ReplicaName,
+        DatabaseName, Message, ReplicaName,
         backup::{
             BackupFault, BackupReport, JobOutcome, JobResult, PodTask, Problem, Restore, Source,
             Store,
@@ -240,11 +240,11 @@ fn reason_of(problem: &Problem) -> Reason {
 }
 
 /// How far the restore is, or why it has failed. `None`: nothing is to be restored.
-pub fn state(observation: &Observation) -> Option<(Reason, String)> {
+pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     let Some(job) = job(observation) else {
         let why = import::why_nothing(observation)?;
         let missing = list(desired::managed(observation).filter(|it| awaits(observation, it)))?;
-        return Some((Reason::RestoreFailed, format!("{missing} would be empty: {why}")));
+        return Some((Reason::RestoreFailed, why.prefixed(format!("{missing} would be empty: "))));
     };
     if job.kind == JobKind::Import {
         return Some(match import::state(observation, &job) {
@@ -259,7 +259,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     let has_begun = jobs::facts(observation, &job).is_some();
     if let Some(awaited) = log_for_restore::awaited(observation).filter(|_| !has_begun) {
         let names = list(databases(&job))?;
-        return Some((Reason::Restoring, format!("restoring {names}; {awaited}")));
+        return Some((Reason::Restoring, format!("restoring {names}; {awaited}").into()));
     }
     let failure =
         observation.backups.restore_failure.as_ref().filter(|failure| failure.id == job.id);
@@ -268,26 +268,29 @@ pub fn state(observation: &Observation) -> Option<(Reason, String)> {
     {
         let reason = reason_of(problem);
         let is_fixed = reason == Reason::BackupMissing && is_new(observation);
-        let how = if is_fixed {
-            "; to change spec.restoreFrom (except line), delete and reapply the group"
+        let message = problem.message.clone();
+        let advice = if copies::from_backups(observation) {
+            "to seed over the distributed AG instead, remove spec.restoreFrom"
+        } else if is_fixed {
+            "to change spec.restoreFrom (except line), delete and reapply the group"
         } else {
-            ""
+            return Some((reason, message));
         };
-        let seeding = "; or remove spec.restoreFrom to seed over the distributed AG";
-        let how = if copies::from_backups(observation) { seeding } else { how };
-        return Some((reason, format!("{}{how}", problem.message)));
+        return Some((reason, message.with_advice(advice)));
     }
     let progress = |name: &DatabaseName| match observation.backups.report(name) {
         Some(BackupReport::Restoring { progress, .. }) => format!("{name} ({progress})"),
         _ => name.to_string(),
     };
     let all: Vec<_> = databases(&job).into_iter().map(progress).collect();
-    let before = failure
-        .map(|failure| format!("; the last attempt failed: {}", failure.problem.message))
-        .unwrap_or_default();
+    let now = format!("restoring {}; {}", all.join(", "), jobs::in_words(observation, &job));
+    let failed = failure.map(|failure| failure.problem.message.clone());
     Some((
         Reason::Restoring,
-        format!("restoring {}; {}{before}", all.join(", "), jobs::in_words(observation, &job)),
+        match failed {
+            Some(failed) => failed.prefixed(format!("{now}; the last attempt failed: ")),
+            None => now.into(),
+        },
     ))
 }
 

@@ -3,8 +3,8 @@
 
 use super::receipt::short;
 use crate::model::{
-    Lsn,
-    backup::{BackupFault, BackupKind, Obstacle},
+    Lsn, Message,
+    backup::{BackupFault, BackupKind, Problem},
     backup_set::BackupSet,
 };
 use serde::{Deserialize, Serialize};
@@ -56,12 +56,12 @@ fn lineage<'a>(all: &[&'a BackupSet], fork: &'a str) -> BTreeSet<&'a str> {
     forks
 }
 
-fn problem(cause: BackupFault, fact: String, remedy: &str) -> Obstacle {
-    Obstacle { cause, fact, remedy: Some(remedy.into()) }
+fn problem(cause: BackupFault, fact: String, remedy: &str) -> Problem {
+    Problem::new(cause, Message::with_remedy(fact, remedy))
 }
 
 /// Why a backup cannot be restored, as far as its header shows.
-pub fn defect(set: &BackupSet) -> Option<Obstacle> {
+pub fn defect(set: &BackupSet) -> Option<Problem> {
     if set.is_damaged {
         let fact = format!("{} is marked as damaged", set.title());
         let remedy = "repair the source database, and take a new full backup";
@@ -99,7 +99,7 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why it is in doubt which database is meant. One that the same server had before is not.
-    pub fn ambiguity(&self) -> Option<Obstacle> {
+    pub fn ambiguity(&self) -> Option<Problem> {
         let oldest = self.own.iter().min_by_key(|it| it.finished)?;
         let other = self
             .foreign
@@ -125,7 +125,7 @@ impl<'a> SourceBackups<'a> {
 
     /// The backups for a new copy. A copy-only full backup may be the newest, and yet end before a
     /// differential one.
-    pub fn for_new_copy(&self) -> Result<SetChain<'a>, Obstacle> {
+    pub fn for_new_copy(&self) -> Result<SetChain<'a>, Problem> {
         let fulls = self.of_kind(BackupKind::Full).filter(|it| it.has_all_stripes());
         let newest = fulls
             .map(|full| (full, self.differential(&short(&full.id))))
@@ -191,7 +191,7 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why later log backups do not follow the end of a chain. `None`: there are none.
-    pub fn gap(&self, end: &RedoPoint) -> Option<Obstacle> {
+    pub fn gap(&self, end: &RedoPoint) -> Option<Problem> {
         let next = self.of_kind(BackupKind::Log).find(|it| it.last > end.lsn)?;
         if next.first <= end.lsn
             && let Some(defect) = defect(next)
@@ -214,7 +214,7 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// Why a data backup that is [`Self::beyond`] a copy cannot be restored.
-    pub fn why_unusable(set: &BackupSet) -> Obstacle {
+    pub fn why_unusable(set: &BackupSet) -> Problem {
         defect(set).unwrap_or_else(|| {
             let fact = format!("the full backup that {} is based on is missing", set.title());
             let remedy = "upload it";
@@ -227,7 +227,7 @@ impl<'a> SourceBackups<'a> {
     }
 
     /// The problem of a copy whose backups are gone. A namesake never takes its place.
-    pub fn why_not_source(&self) -> Obstacle {
+    pub fn why_not_source(&self) -> Problem {
         let other = self.own.last().map(|it| {
             format!(", and {} is of another {}, on {}", it.title(), it.database, it.server)
         });

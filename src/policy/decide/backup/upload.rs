@@ -4,12 +4,7 @@
 use super::sets::SourceBackups;
 use crate::{
     decide::{Step, desired, observation::Observation},
-    model::{
-        DatabaseName,
-        backup::{Obstacle, with_remedy},
-        backup_set::BackupSet,
-        name::is_same,
-    },
+    model::{DatabaseName, Message, backup::Problem, backup_set::BackupSet, name::is_same},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,25 +37,28 @@ fn merged(stripes: Vec<BackupSet>) -> Vec<BackupSet> {
 
 /// The backups that lead to the newest state in the files. If that cannot be reached, an older one
 /// is never taken in its place.
-pub fn choose(stripes: Vec<BackupSet>, database: Option<&str>) -> Result<Vec<BackupSet>, String> {
+pub fn choose(stripes: Vec<BackupSet>, database: Option<&str>) -> Result<Vec<BackupSet>, Message> {
     let all = merged(stripes);
     let names: BTreeSet<_> = all.iter().map(|set| set.database.as_str()).collect();
     let is_meant = |name: &str| database.is_none_or(|wanted| is_same(wanted, name));
     if !all.is_empty() && names.iter().filter(|name| is_meant(name)).count() != 1 {
         let names = Vec::from_iter(names).join(", ");
-        return Err(format!("the backups are of {names}. To fix: choose one with --database"));
+        return Err(Message::with_remedy(
+            format!("the backups are of {names}"),
+            "choose one with --database",
+        ));
     }
     let source =
         SourceBackups::new(all.iter().filter(|set| is_meant(&set.database)).collect(), None);
-    let explained = |obstacle: Obstacle| {
+    let explained = |problem: Problem| {
         let remedy = "give --file once for each stripe of each backup that is needed, or take a new \
                       full backup into a new file";
-        with_remedy(&obstacle.fact, Some(remedy))
+        Message::with_remedy(problem.message.cause(), remedy)
     };
     let chain = source.for_new_copy().map_err(explained)?;
     let unusable = || source.beyond(&chain.end).map(SourceBackups::why_unusable);
     match source.ambiguity().or_else(|| source.gap(&chain.end)).or_else(unusable) {
-        Some(obstacle) => Err(explained(obstacle)),
+        Some(problem) => Err(explained(problem)),
         None => Ok(chain.sets.into_iter().cloned().collect()),
     }
 }

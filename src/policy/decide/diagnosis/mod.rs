@@ -2,7 +2,7 @@
 //! diagnosis").
 //!
 //! Rules name causes. The remedies for faults of replicas are chosen here, because which one helps
-//! depends on all faults together. Other rules end their message with their own advice.
+//! depends on all faults together. Other rules give their own remedy with the cause.
 
 mod commands;
 mod group;
@@ -13,13 +13,13 @@ use super::{
     role,
 };
 use crate::model::{
-    GroupRole, Role,
-    diagnosis::{ALSO, Diagnosis, Remedy, TO_FIX},
+    GroupRole, Message, Role,
+    diagnosis::{Diagnosis, Remedy},
     stage_fence::StageState,
 };
 
 /// `reason` and `message` say why the group is not ready, as the rules have found it.
-pub fn of(view: &View<'_>, reason: Reason, message: &str, available: &Condition) -> Diagnosis {
+pub fn of(view: &View<'_>, reason: Reason, message: &Message, available: &Condition) -> Diagnosis {
     // The primary takes writes, but a client may not get in yet.
     let is_in_doubt = [Reason::NotRead, Reason::LoginMissing].contains(&reason);
     let can_write = can_write(view, available).filter(|can| !(*can && is_in_doubt));
@@ -28,21 +28,20 @@ pub fn of(view: &View<'_>, reason: Reason, message: &str, available: &Condition)
         can_write,
         can_read: can_read(view, available, can_write).filter(|can| !(*can && is_in_doubt)),
         outage,
-        ..Diagnosis::of_message(message)
+        ..Diagnosis::new(message)
     };
-    let first = message.split(ALSO).next().unwrap_or_default();
-    let mut has_advice = first.contains(TO_FIX);
+    let mut has_advice = message.remedy().is_some();
     if outage {
         // What stops the clients comes before what else keeps the group from being ready.
-        let of_clients = Diagnosis::of_message(&available.message);
-        of_clients.causes.iter().for_each(|cause| diagnosis.add_cause(cause));
+        diagnosis.add_causes(&available.message);
         if available.reason != Reason::NoPrimary && available.reason != reason {
-            has_advice = of_clients.remedy.is_some();
-            diagnosis.remedy = of_clients.remedy.or(diagnosis.remedy);
+            let of_clients = available.message.remedies().next().map(Remedy::by_hand);
+            has_advice = of_clients.is_some();
+            diagnosis.remedy = of_clients.or(diagnosis.remedy);
         }
         for (names, trouble) in view.silent_by_cause() {
-            if !names.iter().all(|name| diagnosis.names(name.as_str())) {
-                diagnosis.add_cause(&view.silence_in_words(&names, trouble.as_deref()));
+            if !names.iter().all(|name| diagnosis.subjects.contains(name.as_str())) {
+                diagnosis.add_causes(&view.silence_in_words(&names, trouble.as_deref()));
             }
         }
     }
@@ -62,7 +61,7 @@ pub fn of(view: &View<'_>, reason: Reason, message: &str, available: &Condition)
 pub fn complete(view: &View<'_>, mut diagnosis: Diagnosis, reason: Reason) -> Diagnosis {
     let observation = view.observation;
     if let Some(error) = &observation.spec_error {
-        diagnosis.add_cause(error);
+        diagnosis.add_causes(&error.as_str().into());
         if !diagnosis.outage && diagnosis.remedy.is_none() {
             diagnosis.remedy = Some(Remedy::by_hand("correct that field of the spec"));
         }
@@ -71,17 +70,12 @@ pub fn complete(view: &View<'_>, mut diagnosis: Diagnosis, reason: Reason) -> Di
     let is_primary_damaged = pages::is_damaged(observation, view.record.primary());
     if let Some((_, cause)) = pages::problem(observation).filter(|_| is_well || is_primary_damaged)
     {
-        diagnosis.add_cause(&cause);
+        diagnosis.add_causes(&cause);
         if is_well && diagnosis.remedy.is_none() {
             prescribe(&mut diagnosis, group::for_pages(view));
         }
     }
-    // A message that says how to continue, or names a command, needs no general advice.
-    let is_advised = diagnosis.remedy.is_some()
-        || group::is_about_replicas(reason)
-        || diagnosis.names("To continue")
-        || diagnosis.names("kubectl ");
-    if !is_advised {
+    if diagnosis.remedy.is_none() && !group::is_about_replicas(reason) {
         diagnosis.remedy = reason.remedy().map(general);
     }
     diagnosis
@@ -96,7 +90,7 @@ fn general(advice: &str) -> Remedy {
 /// Those with a condition become the alternatives.
 fn prescribe(diagnosis: &mut Diagnosis, remedies: Vec<Remedy>) {
     let (alternatives, others): (Vec<_>, Vec<_>) =
-        remedies.into_iter().partition(|it| it.condition.is_some());
+        remedies.into_iter().partition(|remedy| remedy.condition.is_some());
     diagnosis.remedy = others.into_iter().next().or(diagnosis.remedy.take());
     diagnosis.alternatives = alternatives;
 }

@@ -1,7 +1,7 @@
 //! Seeding over a link. SQL Server never repeats one that has failed.
 
 use super::{CopyFacts, LinkProbe, LinkStep, Seeding};
-use crate::model::{DatabaseName, GroupName, backup::size_in_words};
+use crate::model::{DatabaseName, GroupName, Message, backup::size_in_words};
 use std::time::Duration;
 
 /// The pause after the first failure. It doubles with each further one.
@@ -35,7 +35,7 @@ impl LinkProbe {
     }
 
     /// Says that a seeding to the group `to` has failed.
-    pub fn seeding_failure(&self, link: &GroupName, to: &GroupName) -> Option<String> {
+    pub fn seeding_failure(&self, link: &GroupName, to: &GroupName) -> Option<Message> {
         let (database, failed) = self.failed_seeding(link)?;
         Some(failure_in_words(database, to, failed))
     }
@@ -46,7 +46,7 @@ impl LinkProbe {
         link: &GroupName,
         database: &DatabaseName,
         to: &GroupName,
-    ) -> Option<String> {
+    ) -> Option<Message> {
         let last = self.seedings_over(link).rfind(|it| !it.source)?;
         (last.state == "FAILED" && !last.found_copy).then(|| failure_in_words(database, to, last))
     }
@@ -97,11 +97,13 @@ impl LinkProbe {
     }
 }
 
-fn failure_in_words(database: &DatabaseName, to: &GroupName, failed: &Seeding) -> String {
-    format!(
-        "seeding {database} to {to} failed ({}); Quorate repeats it with growing pauses. To \
-             fix: check the error log of its primary; if its volume is too small, raise \
-             spec.storage.size there",
-        failed.failure.as_deref().unwrap_or("no reason given")
+fn failure_in_words(database: &DatabaseName, to: &GroupName, failed: &Seeding) -> Message {
+    Message::with_remedy(
+        format!(
+            "seeding {database} to {to} failed ({}); Quorate repeats it with growing pauses",
+            failed.failure.as_deref().unwrap_or("no reason given")
+        ),
+        "check the error log of its primary; if its volume is too small, raise spec.storage.size \
+         there",
     )
 }

@@ -5,7 +5,7 @@
 
 use super::Mark;
 use crate::{
-    decide::proof::Proof,
+    decide::{proof::Proof, step::RestoredStep},
     model::{
         DatabaseName, GroupName, Lsn, Mode, ReplicaName, group::ENDPOINT_PORT,
         managed::ObjectChange,
@@ -65,11 +65,17 @@ pub enum DropAs {
     Outdated,
 }
 
-/// A copy on a stage. Statements refuse it unless its report names the upgrade with this UID.
+/// A restored copy on a stage. Statements refuse it unless its report names the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TransferredCopy {
     pub database: DatabaseName,
+    /// The UID of the upgrade.
     pub upgrade: String,
+    /// The copy is recovered only if its log ends here.
+    pub end: Option<Lsn>,
+    /// Written in this order once the copy is recovered. After ADD DATABASE, a commit would wait for
+    /// the secondaries.
+    pub marks: Vec<(Mark, String)>,
 }
 
 /// One change on an instance.
@@ -154,22 +160,8 @@ pub enum LinkStep {
         /// database of this name.
         mark: Option<String>,
     },
-    /// `RESTORE .. WITH RECOVERY` of a copy that the Job of an upgrade has restored, on the stage's
-    /// primary. It gets its owner and [`Mark::Stage`]. Refused unless its log ends at `end`.
-    RecoverTransferred {
-        copy: TransferredCopy,
-        end: Lsn,
-        enables_broker: bool,
-        mark: String,
-        /// A rehearsal's copy has no barrier from production, and gets `mark` as that, too.
-        is_rehearsal: bool,
-    },
-    /// `ADD DATABASE` for that copy. Refused while a replica would be seeded.
-    AddTransferred { copy: TransferredCopy },
-    /// `SET HADR AVAILABILITY GROUP` for such a copy on a secondary.
-    JoinTransferred { copy: TransferredCopy },
-    /// Drop such a copy, on the primary after removing it from the group.
-    DropTransferred { proof: Proof, upgrade: String },
+    /// Recover, add, join or drop a copy that the Job of an upgrade has restored.
+    Restored { copy: TransferredCopy, step: RestoredStep },
     /// Give a stage one of production's logins or jobs.
     Managed(ObjectChange),
     /// Create the login that the script uses, and make it a member of `db_owner` in each database.
@@ -213,7 +205,11 @@ pub fn runner(attempt: &str) -> String {
 impl LinkStep {
     /// The name of the step, for metric labels and logs.
     pub fn name(&self) -> &'static str {
-        if let Self::Managed(change) = self { change.into() } else { self.into() }
+        match self {
+            Self::Managed(change) => change.into(),
+            Self::Restored { step, .. } => step.into(),
+            _ => self.into(),
+        }
     }
 
     /// `Some` for a step that drops a copy.
@@ -221,8 +217,8 @@ impl LinkStep {
         match self {
             Self::Discard { proof, .. }
             | Self::DropLentCopy { proof, .. }
-            | Self::DropTransferred { proof, .. }
             | Self::DropCopy { proof } => Some(proof),
+            Self::Restored { step, .. } => step.proof(),
             _ => None,
         }
     }
@@ -255,14 +251,8 @@ impl LinkStep {
             Self::WriteMark { database, .. } => {
                 format!("writing an extended property of database {database}")
             }
-            Self::RecoverTransferred { copy, .. } => format!("recovering {}", copy.database),
-            Self::AddTransferred { copy } => format!("adding {} to the group", copy.database),
-            Self::JoinTransferred { copy } => {
-                format!("joining the restored {} to the group", copy.database)
-            }
-            Self::Discard { proof, .. }
-            | Self::DropCopy { proof }
-            | Self::DropTransferred { proof, .. } => {
+            Self::Restored { copy, step } => step.title(&copy.database),
+            Self::Discard { proof, .. } | Self::DropCopy { proof } => {
                 format!("dropping the copy of database {}", proof.copy.database)
             }
             Self::TakeOutCopy { database, .. } => {

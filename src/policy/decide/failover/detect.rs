@@ -15,7 +15,7 @@ use crate::{
             BUSY_POLL_INTERVAL, RECONNECT_TIMEOUT, STEADY_POLL_INTERVAL, SUSPICION_POLL_INTERVAL,
         },
     },
-    model::{FailoverMode, Role},
+    model::{FailoverMode, Message, Role},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -54,10 +54,12 @@ fn without_role(view: &View<'_>, leadership: &Leadership) -> Plan {
     if let Some(follower) = view.connected_to_primary().first()
         && !view.has_quorum_without(primary)
     {
-        let message = format!(
-            "{why}, but {follower} is still connected to its earlier process, which the other \
-             voters are too few to cut off. To fix: end that process on its node, or start the \
-             missing replicas"
+        let message = Message::with_remedy(
+            format!(
+                "{why}, but {follower} is still connected to its earlier process, which the other \
+                 voters are too few to cut off"
+            ),
+            "end that process on its node, or start the missing replicas",
         );
         return housekeeping::waiting(view, Reason::TooFewAnswers, message);
     }

@@ -7,7 +7,7 @@ use crate::decide::{
     maintain::{connection, housekeeping, setup},
     timing::STEADY_POLL_INTERVAL,
 };
-use crate::model::quorum::Quorum;
+use crate::model::{Message, quorum::Quorum};
 
 /// The plan for a group in which too few voters answer for an election. `None`: enough answer.
 pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
@@ -15,7 +15,7 @@ pub fn waiting_for_answers(view: &View<'_>) -> Option<Plan> {
 }
 
 /// The plan for a group in which no replica may be promoted. Its message says what is missing.
-pub fn blocked(view: &View<'_>, reason: Reason, numbers: String) -> Plan {
+pub fn blocked(view: &View<'_>, reason: Reason, numbers: impl Into<Message>) -> Plan {
     let has_too_few = reason == Reason::TooFewAnswers;
     if let Some(message) = connection::of_voters(view).filter(|_| has_too_few) {
         let refused = setup::refused(view.observation);
@@ -42,7 +42,7 @@ pub fn open_election(view: &View<'_>, old_primary: OldPrimary, cause: Cause, why
     }
     let at = view.observation.at;
     let record = record.open(epoch, old_primary, cause, at - silent, at);
-    let message = format!("{why}: election {epoch} opened; {}", view.count_in_words());
+    let message = view.count_in_words().prefixed(format!("{why}: election {epoch} opened; "));
     Plan::new(reason, message).record(record).announce().recheck_now()
 }
 

@@ -17,7 +17,7 @@ use crate::{
             REFUSED_CANDIDATE_RETRY_DELAY, ROLE_CHANGE_TIMEOUT, SILENT_CANDIDATE_TIMEOUT,
         },
     },
-    model::{ReplicaName, Role, SequenceNumber},
+    model::{Message, ReplicaName, Role, SequenceNumber},
 };
 
 /// SQL Server refuses FAILOVER because not every database was synchronized according to the
@@ -203,9 +203,11 @@ fn is_going_back(view: &View<'_>, candidate: &ReplicaName) -> bool {
 /// stop the endpoints again.
 fn go_back(view: &View<'_>, old: &ReplicaName, number: SequenceNumber, why: &str) -> Plan {
     let observation = view.observation;
-    let message = format!(
-        "the switchover has failed, and {why}, which was primary; FAILOVER is repeated there. To \
-         fix: check its error log; if this lasts, apply a Forced Failover to {old}"
+    let message = Message::with_remedy(
+        format!(
+            "the switchover has failed, and {why}, which was primary; FAILOVER is repeated there"
+        ),
+        format!("check its error log; if this lasts, apply a Forced Failover to {old}"),
     );
     let request = observation.request.as_ref();
     let request = request.filter(|it| view.record.cause.request.as_ref() == Some(&it.uid));
@@ -214,7 +216,7 @@ fn go_back(view: &View<'_>, old: &ReplicaName, number: SequenceNumber, why: &str
         epoch: Some(view.record.epoch),
         finished: Some(false),
         reason: Reason::EngineRefused,
-        message: message.clone(),
+        message: message.to_string(),
     });
     let sent_after = observation.failover.map(|memo| memo.sent_after).unwrap_or_default();
     let is_due =

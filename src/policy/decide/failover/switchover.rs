@@ -305,7 +305,9 @@ fn illegal<'a>(view: &View<'_>, target: Option<&'a ReplicaName>) -> Option<NoSwi
         Some(target) if view.replica(target).is_none() => NoSwitchover::UnknownTarget(target),
         Some(target) if view.is_leaving(target) => NoSwitchover::TargetLeaves(target, eligible()),
         Some(target) => NoSwitchover::TargetBehind(target, eligible()),
-        None if !view.enough_answer() => NoSwitchover::TooFewVoters(view.count_in_words()),
+        None if !view.enough_answer() => {
+            NoSwitchover::TooFewVoters(view.count_in_words().to_string())
+        }
         None if ready == 0 => NoSwitchover::NoCandidate,
         None if ready < quorum => NoSwitchover::BelowQuorum { quorum, ready },
         None => NoSwitchover::Damaged(damaged?),

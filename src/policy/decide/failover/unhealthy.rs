@@ -12,7 +12,8 @@ use crate::{
         timing::{DISCONNECT_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
-        FailoverMode, Mode, ReplicaName, Role, election::PrimaryRestart, group::HealthCheckLevel,
+        FailoverMode, Message, Mode, ReplicaName, Role, election::PrimaryRestart,
+        group::HealthCheckLevel,
     },
 };
 use std::time::Duration;
@@ -82,7 +83,7 @@ fn needs_restart(view: &View<'_>, symptom: &Symptom) -> bool {
 }
 
 /// What is wrong with a settled primary, and why it has not been replaced.
-pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
+pub fn problem(view: &View<'_>) -> Option<(Reason, Message)> {
     let symptom =
         symptom(view.observation, view.record.primary()).filter(|_| view.record.is_settled())?;
     let reason = if symptom.level == HealthCheckLevel::Database {
@@ -92,7 +93,7 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     };
     let why = obstacle(view, &symptom)
         .map_or_else(|| "it is being replaced".into(), |why| why.to_string());
-    Some((reason, format!("{}; {why}", symptom.message)))
+    Some((reason, format!("{}; {why}", symptom.message).into()))
 }
 
 /// Why an unhealthy primary is not replaced now.
@@ -149,7 +150,9 @@ fn obstacle<'a>(view: &View<'a>, symptom: &Symptom) -> Option<KeptPrimary<'a>> {
         None if is_early => KeptPrimary::Early(check.timeout.as_secs()),
         None if needs_restart(view, symptom) => KeptPrimary::Restarts,
         None if view.voter_names().len() == 1 => KeptPrimary::NoSuccessor,
-        None if !view.enough_answer() => KeptPrimary::TooFewVoters(view.count_in_words()),
+        None if !view.enough_answer() => {
+            KeptPrimary::TooFewVoters(view.count_in_words().to_string())
+        }
         None if successors(view).next().is_none() => KeptPrimary::NoSuccessor,
         None if is_soon => KeptPrimary::TooSoon,
         None => return None,

@@ -178,7 +178,7 @@ pub fn elect(
     let hide = Step::Label { replica: candidate.clone(), role: RESOLVING.into(), readable: false };
     let announcement = Step::EmitEvent {
         reason: Reason::Elected,
-        message: format!("{message}; {}", view.count_in_words()),
+        message: format!("{message}; {}", view.count_in_words().cause()),
     };
     let mut first = vec![Step::Record(Box::new(record))];
     // The old primary may be elected again. Clients must not reach it until a majority follows it,

@@ -9,7 +9,7 @@ use crate::{
         observation::QuorumRefused,
         part::{Concern, PartPlan},
     },
-    model::{Mode, ReplicaName, quorum},
+    model::{Message, Mode, ReplicaName, quorum},
 };
 
 /// The commit quorum that fits both the present members and those in the spec. It is therefore
@@ -76,14 +76,16 @@ pub fn refusal<'a>(view: &View<'a>) -> Option<&'a QuorumRefused> {
     view.refused_quorum().filter(|refused| refused.value == wanted(view))
 }
 
-pub fn refused_in_words(view: &View<'_>) -> Option<String> {
+pub fn refused_in_words(view: &View<'_>) -> Option<Message> {
     let QuorumRefused { value, why, .. } = refusal(view)?;
     let in_force = view.primary()?.commit_quorum;
     let group = &view.observation.group;
     let lacks_voter = group.is_basic() && group.voters().count() == 2;
     let voter = if lacks_voter { ", and add spec.configurationOnly.replicas: 1" } else { "" };
-    Some(format!(
-        "SQL Server refuses commit quorum {value}: {why}; it stays {in_force}. To fix: set \
-         spec.requiredSynchronizedSecondariesToCommit to {in_force}, or remove it{voter}"
+    Some(Message::with_remedy(
+        format!("SQL Server refuses commit quorum {value}: {why}; it stays {in_force}"),
+        format!(
+            "set spec.requiredSynchronizedSecondariesToCommit to {in_force}, or remove it{voter}"
+        ),
     ))
 }

@@ -6,7 +6,7 @@ use crate::{
         diagnose::{View, list},
         observation::{Probe, Replica, Unasked},
     },
-    model::ReplicaName,
+    model::{Message, ReplicaName},
 };
 
 const NETWORK: &str =
@@ -22,19 +22,21 @@ pub fn primary_may_serve(view: &View<'_>) -> bool {
 }
 
 /// A sentence about a group in which too few voters answer, if enough of them may be running.
-pub fn of_voters(view: &View<'_>) -> Option<String> {
+pub fn of_voters(view: &View<'_>) -> Option<Message> {
     let voters = view.voter_names();
     let replicas = view.observation.replicas.iter().filter(|(name, _)| voters.contains(*name));
     let unasked: Vec<_> = replicas
         .filter_map(|(name, it)| Some(format!("{name} ({})", it.lacks_access()?)))
         .collect();
     if (unasked.len() + view.voting().len()) as u32 >= view.need() {
-        return Some(format!("Quorate cannot query {}", list(unasked)?));
+        return Some(format!("Quorate cannot query {}", list(unasked)?).into());
     }
     let missing = view.missing_in_words().filter(|_| primary_may_serve(view))?;
-    Some(format!(
-        "Quorate cannot reach any instance, although the primary's pod is running: {missing}. To \
-         fix: {NETWORK}"
+    Some(Message::with_remedy(
+        format!(
+            "Quorate cannot reach any instance, although the primary's pod is running: {missing}"
+        ),
+        NETWORK,
     ))
 }
 

@@ -13,7 +13,7 @@ use crate::{
         timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
-        DatabaseName, Management, Mode, ReplicaName, Role, Slot,
+        DatabaseName, Management, Message, Mode, ReplicaName, Role, Slot,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
     },
 };
@@ -47,12 +47,12 @@ pub fn all_there(view: &View<'_>) -> bool {
 }
 
 /// The most severe problem with databases.
-pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
+pub fn problem(view: &View<'_>) -> Option<(Reason, Message)> {
     let primary = view.record.primary();
     if let Some(gone) = list(missing(view)) {
-        let message = format!(
-            "{primary} no longer has {gone}. To fix: restore each there, or remove it from \
-             spec.databases"
+        let message = Message::with_remedy(
+            format!("{primary} no longer has {gone}"),
+            "restore each there, or remove it from spec.databases",
         );
         return Some((Reason::DatabaseMissing, message));
     }
@@ -66,12 +66,12 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, String)> {
     let suspended = own.databases.iter().filter(|(_, database)| database.suspended);
     if let Some(names) = list(suspended.map(|(name, _)| name)) {
         let message = format!("data movement is suspended for {names} on {primary}");
-        return Some((Reason::Suspended, message));
+        return Some((Reason::Suspended, message.into()));
     }
     if let Some(message) = left_behind_in_words(view) {
-        return Some((Reason::Suspended, message));
+        return Some((Reason::Suspended, message.into()));
     }
-    blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message))
+    blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message.into()))
 }
 
 fn copies_where<'a>(
@@ -327,23 +327,25 @@ pub fn are_all_restoring(view: &View<'_>) -> bool {
     })
 }
 
-pub fn not_online(view: &View<'_>) -> Option<String> {
+pub fn not_online(view: &View<'_>) -> Option<Message> {
     let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
     if recovering(view).count() == offline(view).count() {
-        return Some(format!(
-            "on {} {others}, and opens once its log is redone. Let that end; status.progress \
-             shows how far it is",
-            view.record.primary()
-        ));
+        return Some(
+            format!(
+                "on {} {others}, and opens once its log is redone. Let that end; status.progress \
+                 shows how far it is",
+                view.record.primary()
+            )
+            .into(),
+        );
     }
     // The diagnosis knows whether a failover is due.
     if let Some(symptom) = health::symptom(view.observation, view.record.primary()) {
-        return Some(symptom.message);
+        return Some(symptom.message.into());
     }
-    Some(format!(
-        "on {} {others}. To fix: if this persists, check its error log, or switch over with a \
-         Planned Failover",
-        view.record.primary()
+    Some(Message::with_remedy(
+        format!("on {} {others}", view.record.primary()),
+        "if this persists, check its error log, or switch over with a Planned Failover",
     ))
 }
 
@@ -417,18 +419,14 @@ fn suspended_in_words(view: &View<'_>, name: &ReplicaName) -> String {
 
 /// A sentence about what an incomplete replica lacks, with SQL Server's reason why the last copy
 /// failed.
-pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
+pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
     if is_too_old(view, name) {
-        let remedy = match waits_for_its_version(view, name) {
-            true => "",
-            false => ". To fix: pin the primary's image digest in spec.image (tag@sha256:..)",
-        };
-        return format!(
-            "{name} gets no data until it runs the primary's SQL Server version{remedy}"
-        );
+        let cause = format!("{name} gets no data until it runs the primary's SQL Server version");
+        let remedy = "pin the primary's image digest in spec.image (tag@sha256:..)";
+        return Message::new(cause, (!waits_for_its_version(view, name)).then_some(remedy));
     }
     if !lacks_copy(view, name) {
-        return format!("{name} is not synchronized yet{}", suspended_in_words(view, name));
+        return format!("{name} is not synchronized yet{}", suspended_in_words(view, name)).into();
     }
     let on_primary = || view.primary().into_iter().flat_map(|group| &group.databases);
     let failed = on_primary().filter_map(|(database, facts)| {
@@ -443,8 +441,7 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
         format!("{database} on {name} is outside the group: drop it if it is not needed")
     });
     let Some(failed) = list(failed) else {
-        let remedy = remedy.map(|remedy| format!(". To fix: {remedy}")).unwrap_or_default();
-        return format!("{name} is still missing databases{remedy}");
+        return Message::new(format!("{name} is still missing databases"), remedy);
     };
     let keys = view.observation.managed.keys(view.record.primary());
     let encrypted = on_primary().find(|(database, facts)| {
@@ -463,7 +460,10 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> String {
     });
     let remedy =
         remedy.unwrap_or_else(|| format!("check the error log and free disk space on {name}"));
-    format!("{name} is still missing databases: {failed}; Quorate keeps retrying. To fix: {remedy}")
+    Message::with_remedy(
+        format!("{name} is still missing databases: {failed}; Quorate keeps retrying"),
+        remedy,
+    )
 }
 
 /// Sends CHECKPOINT if a copy has been SYNCHRONIZING for a while. CHECKPOINT writes to the log.

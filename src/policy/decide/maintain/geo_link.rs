@@ -4,20 +4,25 @@
 use super::fence;
 use crate::{
     decide::{Reason, Step, diagnose::View},
-    model::log_space::{Blame, MAX_LOG_SPACE_PERCENT},
+    model::{
+        Message,
+        log_space::{Blame, MAX_LOG_SPACE_PERCENT},
+    },
 };
 
-pub fn warning(view: &View<'_>) -> Option<String> {
+pub fn warning(view: &View<'_>) -> Option<Message> {
     let Some(link) = view.serving()?.geo_link.as_ref() else {
         let has_field = !view.observation.group.pods.upgrades_from.is_empty();
         return has_field
-            .then(|| "spec.upgradesFrom is no longer needed. To fix: remove it".into());
+            .then(|| Message::with_remedy("spec.upgradesFrom is no longer needed", "remove it"));
     };
-    Some(format!(
-        "distributed AG {link} of spec.geo remains, and Quorate no longer maintains it. To fix: \
-         once you have a twin or need no copy, run DROP AVAILABILITY GROUP {} on every replica of \
-         both groups, and only then remove spec.upgradesFrom",
-        link.quoted()
+    Some(Message::with_remedy(
+        format!("distributed AG {link} of spec.geo remains, and Quorate no longer maintains it"),
+        format!(
+            "once you have a twin or need no copy, run DROP AVAILABILITY GROUP {} on every replica \
+             of both groups, and only then remove spec.upgradesFrom",
+            link.quoted()
+        ),
     ))
 }
 

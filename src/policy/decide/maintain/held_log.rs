@@ -9,7 +9,7 @@ use crate::{
         growth, twin,
     },
     model::{
-        DatabaseName, FenceState, Mode, ReplicaName,
+        DatabaseName, FenceState, Message, Mode, ReplicaName,
         backup::size_in_words,
         log_space::{Blame, MAX_LOG_SPACE_PERCENT},
         replica::{SYNCHRONIZED, SYNCHRONIZING},
@@ -65,14 +65,14 @@ pub fn keeps_out(view: &View<'_>, name: &ReplicaName, mode: Mode) -> bool {
 }
 
 /// Says that the log of a database on the primary cannot grow, so that writes get error 9002.
-pub fn full(view: &View<'_>) -> Option<String> {
+pub fn full(view: &View<'_>) -> Option<Message> {
     let logs = &view.observation.progress.primary.as_ref()?.logs;
     let own = view.primary()?;
     let names = list(logs.full().filter(|name| own.databases.contains_key(*name)))?;
-    Some(format!(
-        "the log of {names} on {} is full (error 9002). To fix: raise its size in spec.storage or \
-         its MAXSIZE, or end what log_reuse_wait_desc names, and back up the log",
-        view.record.primary()
+    Some(Message::with_remedy(
+        format!("the log of {names} on {} is full (error 9002)", view.record.primary()),
+        "raise its size in spec.storage or its MAXSIZE, or end what log_reuse_wait_desc names, and \
+         back up the log",
     ))
 }
 
@@ -83,7 +83,7 @@ pub fn was_given_up(view: &View<'_>, name: &ReplicaName) -> bool {
 }
 
 /// Says that the log would outgrow its room during a seeding that runs or is due.
-pub fn lacks_room(view: &View<'_>) -> Option<String> {
+pub fn lacks_room(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let load = observation.progress.primary.as_ref()?;
     let at_assumed_rate = |bytes: i64| bytes / ASSUMED_SEEDING_RATE;
@@ -100,11 +100,14 @@ pub fn lacks_room(view: &View<'_>) -> Option<String> {
     let lacking = seconds.saturating_mul(load.log_rate).checked_sub(spare.max(0))?;
     // A rough figure, because an exact one would change the status all the time.
     let rough = u64::try_from(lacking).ok().filter(|it| *it > 0)?.checked_next_power_of_two()?;
-    Some(format!(
-        "the log has to be kept during a seeding, and would run out of room before its end: a twin, \
-         stage or asynchronous replica is given up then, and for a synchronous replica writes stop. \
-         To fix: give the log's volume about {} more, or seed while less is written",
-        size_in_words(rough)
+    Some(Message::with_remedy(
+        "the log has to be kept during a seeding, and would run out of room before its end: a \
+         twin, stage or asynchronous replica is given up then, and for a synchronous replica \
+         writes stop",
+        format!(
+            "give the log's volume about {} more, or seed while less is written",
+            size_in_words(rough)
+        ),
     ))
 }
 

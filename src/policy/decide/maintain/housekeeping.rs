@@ -5,7 +5,7 @@ use super::{databases, rejoin};
 use crate::{
     decide::{Election, Plan, Reason, Step, diagnose::View, progress, twin, versions},
     model::{
-        Mode, ReplicaName, Role, SecondaryConnections, quorum,
+        Message, Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
         twin::TwinState,
     },
@@ -21,7 +21,7 @@ const UNKNOWN: &str = "unknown";
 /// The plan for a group that waits. It only keeps labels and endpoints up to date, and leaves the
 /// readiness gates as they are: while no primary serves, a node drain must not remove the voters
 /// that an election needs.
-pub fn waiting(view: &View<'_>, reason: Reason, message: String) -> Plan {
+pub fn waiting(view: &View<'_>, reason: Reason, message: impl Into<Message>) -> Plan {
     Plan::new(reason, message).in_lanes(labels(view)).in_lanes(rejoin::open_endpoints(view))
 }
 

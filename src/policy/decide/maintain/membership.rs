@@ -10,7 +10,7 @@ use crate::{
         observation::{GroupFacts, Member, Replica},
         timing::INCOMPLETE_COPY_TIMEOUT,
     },
-    model::{Mode, ReplicaName, SecondaryConnections, quorum},
+    model::{Message, Mode, ReplicaName, SecondaryConnections, quorum},
 };
 
 /// Sends JOIN to replicas that are in the primary's configuration but are not members yet. Voters
@@ -209,12 +209,13 @@ fn connections<'a>(view: &'a View<'_>, own: &'a GroupFacts) -> impl Iterator<Ite
 
 /// A sentence for users who expect readable secondaries in a basic group. A group stays basic even
 /// if its instances run another edition by now.
-pub fn unreadable(view: &View<'_>) -> Option<String> {
+pub fn unreadable(view: &View<'_>) -> Option<Message> {
     let wanted = view.observation.group.secondary_connections != SecondaryConnections::No;
     (wanted && view.primary().is_some_and(|own| own.basic)).then(|| {
-        "a group created with Standard edition stays a basic AG, without readable secondaries. To \
-         fix: set spec.secondaryConnections to No, or move the database to a new group"
-            .into()
+        Message::with_remedy(
+            "a group created with Standard edition stays a basic AG, without readable secondaries",
+            "set spec.secondaryConnections to No, or move the database to a new group",
+        )
     })
 }
 

@@ -11,7 +11,7 @@ use crate::{
         part::Finding,
         reason::Severity,
     },
-    model::{ReplicaName, format::Format},
+    model::{Message, ReplicaName, format::Format},
 };
 
 /// The steps that bring instances and pods to the current format. An instance whose role `plan`
@@ -73,13 +73,14 @@ pub fn explain(observation: &Observation, reason: Reason) -> Option<Finding> {
     Some(Finding::Instead(Reason::NewerFormat, too_new(observation, |_| misses_one)?))
 }
 
-fn too_new(observation: &Observation, counts: impl Fn(&ReplicaName) -> bool) -> Option<String> {
+fn too_new(observation: &Observation, counts: impl Fn(&ReplicaName) -> bool) -> Option<Message> {
     let mut replicas = observation.replicas.iter().filter(|(name, _)| counts(name));
-    replicas.find_map(|(name, replica)| Some(format!("{name} {}", replica.too_new()?)))
+    replicas
+        .find_map(|(name, replica)| Some(replica.too_new()?.message().prefixed(format!("{name} "))))
 }
 
 /// A sentence about an instance with a newer format, also if this program can work with it.
-pub fn warning(observation: &Observation) -> Option<String> {
+pub fn warning(observation: &Observation) -> Option<Message> {
     too_new(observation, |_| true).or_else(|| {
         let newest = observation.members().map(|(_, facts, _)| facts.setup.format.number).max()?;
         let own = Format::CURRENT.number;
@@ -89,6 +90,7 @@ pub fn warning(observation: &Observation) -> Option<String> {
                  and leaves newer state untouched; newer features need a version with format \
                  {newest}"
             )
+            .into()
         })
     })
 }

@@ -8,14 +8,17 @@
 use crate::{
     decide::{
         Election, Observation, Step,
-        backup::{cutover::CANNOT_JOIN, restore, upload::UNFINISHED},
+        backup::{restore, upload::UNFINISHED},
         desired,
         diagnose::{View, follows, list},
         observation::{Replica, Work},
         proof::{Successor, superseded},
+        step::CANNOT_JOIN,
         twin,
     },
-    model::{DatabaseName, ReplicaName, claim, election::RemovedReplica, position::Position},
+    model::{
+        DatabaseName, Message, ReplicaName, claim, election::RemovedReplica, position::Position,
+    },
 };
 
 fn secondaries<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
@@ -60,7 +63,7 @@ pub fn stays_outside(view: &View<'_>, name: &DatabaseName) -> bool {
 pub fn in_words<'a>(
     view: &View<'_>,
     mut names: impl Iterator<Item = &'a DatabaseName>,
-) -> Option<String> {
+) -> Option<Message> {
     let name = names.find(|name| stays_outside(view, name))?;
     let primary = view.record.primary();
     let is_online = |replica: &&ReplicaName| {
@@ -81,8 +84,9 @@ pub fn in_words<'a>(
         }
         None => format!("finish its restore on {primary}"),
     };
-    Some(format!(
-        "{name} was removed from the group and has no failover or backups. To fix: {remedy}"
+    Some(Message::with_remedy(
+        format!("{name} was removed from the group and has no failover or backups"),
+        remedy,
     ))
 }
 
@@ -209,7 +213,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 }
 
 /// A sentence about databases that neither the group nor the spec has.
-pub fn unprotected(view: &View<'_>) -> Option<String> {
+pub fn unprotected(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let all = observation.members().flat_map(|(replica, facts, group)| {
         let is_listed = |name: &DatabaseName| {
@@ -223,10 +227,12 @@ pub fn unprotected(view: &View<'_>) -> Option<String> {
             .filter(move |(name, it)| !it.in_group && it.state == "ONLINE" && !is_listed(name));
         alone.map(move |(name, _)| format!("{name} on {replica}"))
     });
-    Some(format!(
-        "these databases are not in the group and have no replicas, failover or backups: {}. To \
-         fix: list them in spec.databases while their instance is primary, with management Ignore \
-         if intended",
-        list(all.take(10))?
+    Some(Message::with_remedy(
+        format!(
+            "these databases are not in the group and have no replicas, failover or backups: {}",
+            list(all.take(10))?
+        ),
+        "list them in spec.databases while their instance is primary, with management Ignore if \
+         intended",
     ))
 }

@@ -7,7 +7,7 @@ use crate::{
         observation::{Facts, Probe, Server},
     },
     model::{
-        Mode, ReplicaName,
+        Message, Mode, ReplicaName,
         name::is_same,
         version::{major, parts},
     },
@@ -20,7 +20,7 @@ const CONFIGURATION_ONLY: [u32; 3] = [14, 0, 3006];
 const WITHOUT_GROUPS: [&str; 2] = ["Express", "Web"];
 
 /// The first requirement that an instance does not meet, and what a user can do about it.
-pub fn unmet(observation: &Observation) -> Option<(Reason, String)> {
+pub fn unmet(observation: &Observation) -> Option<(Reason, Message)> {
     let problem = observation.wanted().find_map(|(name, replica)| {
         let server = &replica.facts()?.server;
         alone(name, replica.mode, server)
@@ -35,20 +35,23 @@ pub fn unmet(observation: &Observation) -> Option<(Reason, String)> {
     problem.map(|message| (Reason::Unsupported, message))
 }
 
-fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<String> {
+fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<Message> {
     // Only replicas with data are checked. A configuration-only replica may run Express, and it is
     // not documented what Express reports here.
     if mode.holds_data() && !server.hadr_enabled {
-        return Some(format!(
-            "{name} runs without Always On (IsHadrEnabled is 0): its mssql.conf is not the one \
-             the init container wrote. To fix: delete the pod"
+        return Some(Message::with_remedy(
+            format!(
+                "{name} runs without Always On (IsHadrEnabled is 0): its mssql.conf is not the one \
+                 the init container wrote"
+            ),
+            "delete the pod",
         ));
     }
     let edition = WITHOUT_GROUPS.iter().find(|edition| server.edition.starts_with(**edition))?;
     mode.holds_data().then(|| {
-        format!(
-            "{name} runs {edition}, which has no availability groups. To fix: set spec.edition, \
-             then delete the pod"
+        Message::with_remedy(
+            format!("{name} runs {edition}, which has no availability groups"),
+            "set spec.edition, then delete the pod",
         )
     })
 }
@@ -56,7 +59,7 @@ fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<String> {
 /// A message for an image whose SQL Server shortens the name of its host. The replicas of a group
 /// may then all have the same name. The limit may be 15 characters (microsoft/mssql-docker issue
 /// 503). Other images were observed to keep 24.
-fn cut(observation: &Observation) -> Option<String> {
+fn cut(observation: &Observation) -> Option<Message> {
     let longest = observation.wanted().map(|(name, _)| name.as_str().len()).max()?;
     observation.wanted().find_map(|(name, replica)| {
         let Probe::Silent { server: Some(server), .. } = &replica.probe else { return None };
@@ -65,12 +68,17 @@ fn cut(observation: &Observation) -> Option<String> {
         let begins =
             name.get(..server.len()).is_some_and(|begin| begin.eq_ignore_ascii_case(server));
         (begins && !server.is_empty()).then(|| {
-            format!(
-                "{name} has server name {server}: this image truncates host names to {} \
-                 characters, so replica names collide. To fix: apply the group under a name that \
-                 is {} characters shorter, or change spec.image and delete the pods",
-                server.len(),
-                longest - server.len()
+            Message::with_remedy(
+                format!(
+                    "{name} has server name {server}: this image truncates host names to {} \
+                     characters, so replica names collide",
+                    server.len()
+                ),
+                format!(
+                    "apply the group under a name that is {} characters shorter, or change \
+                     spec.image and delete the pods",
+                    longest - server.len()
+                ),
             )
         })
     })
@@ -80,37 +88,41 @@ fn beside_configuration_only(
     observation: &Observation,
     name: &ReplicaName,
     server: &Server,
-) -> Option<String> {
+) -> Option<Message> {
     let wanted = observation.group.replicas.values().any(|mode| *mode == Mode::ConfigurationOnly);
     let old = parts(&server.version).is_some_and(|version| version < CONFIGURATION_ONLY);
     (wanted && old).then(|| {
-        format!(
-            "{name} runs {}: configuration-only replicas need 14.0.3006 (2017 CU1) or later on \
-             every replica. To fix: set a newer spec.image and delete the pods, or remove \
-             spec.configurationOnly",
-            server.version
+        Message::with_remedy(
+            format!(
+                "{name} runs {}: configuration-only replicas need 14.0.3006 (2017 CU1) or later on \
+                 every replica",
+                server.version
+            ),
+            "set a newer spec.image and delete the pods, or remove spec.configurationOnly",
         )
     })
 }
 
 /// SQL Server 2017 allows three synchronous replicas, later versions allow five (SQL Server
 /// documentation, "Availability modes"; error 35212).
-fn too_many_synchronous(wanted: u32, name: &ReplicaName, server: &Server) -> Option<String> {
+fn too_many_synchronous(wanted: u32, name: &ReplicaName, server: &Server) -> Option<Message> {
     let major = major(&server.version)?;
     let most = if major < 15 { 3 } else { 5 };
     (wanted > most).then(|| {
-        format!(
-            "{name} runs {}, which allows {most} synchronous replicas, but \
-             spec.synchronous.replicas is {wanted}. To fix: set it to {most}, and use \
-             spec.asynchronous.replicas for more",
-            server.version
+        Message::with_remedy(
+            format!(
+                "{name} runs {}, which allows {most} synchronous replicas, but \
+                 spec.synchronous.replicas is {wanted}",
+                server.version
+            ),
+            format!("set it to {most}, and use spec.asynchronous.replicas for more"),
         )
     })
 }
 
 /// Edition Standard supports basic groups only, and a basic group stays basic. It holds two
 /// replicas with data and one database (errors 35223 and 35200).
-fn basic(observation: &Observation) -> Option<String> {
+fn basic(observation: &Observation) -> Option<Message> {
     let data = observation.group.replicas.values().filter(|mode| mode.holds_data()).count();
     let databases = desired::databases(observation).len();
     if data <= 2 && databases <= 1 {
@@ -118,25 +130,29 @@ fn basic(observation: &Observation) -> Option<String> {
     }
     let wanted = format!("the spec has {data} data replicas and {databases} databases");
     if let Some((name, ..)) = observation.members().find(|(_, _, group)| group.basic) {
-        return Some(format!(
-            "{name} belongs to a basic availability group (created with Standard edition), \
-             permanently limited to two data replicas and one database; {wanted}. To fix: move \
-             the database to a new group"
+        return Some(Message::with_remedy(
+            format!(
+                "{name} belongs to a basic availability group (created with Standard edition), \
+                 permanently limited to two data replicas and one database; {wanted}"
+            ),
+            "move the database to a new group",
         ));
     }
     let standard = |facts: &Facts| facts.server.edition.starts_with("Standard");
     let mut replicas = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
     let (name, _) = replicas.find(|(_, replica)| replica.facts().is_some_and(standard))?;
-    Some(format!(
-        "{name} runs Standard, which allows two data replicas and one database per group; \
-         {wanted}. To fix: delete the pod, which then runs {}",
-        observation.group.pods.edition
+    Some(Message::with_remedy(
+        format!(
+            "{name} runs Standard, which allows two data replicas and one database per group; \
+             {wanted}"
+        ),
+        format!("delete the pod, which then runs {}", observation.group.pods.edition),
     ))
 }
 
 /// New members must have the same major version as the group. Versions may differ only while
 /// existing members are upgraded one after the other.
-fn other_version(observation: &Observation) -> Option<String> {
+fn other_version(observation: &Observation) -> Option<Message> {
     let primary = observation.primary_name().or(observation.group.first());
     let own = &observation.facts(primary?)?.server.version;
     let own_major = major(own)?;
@@ -145,10 +161,13 @@ fn other_version(observation: &Observation) -> Option<String> {
     let other = newcomers
         .find(|(_, facts)| major(&facts.server.version).is_some_and(|other| other != own_major));
     other.map(|(name, facts)| {
-        format!(
-            "{name} runs {}, the group {own}: a replica of another major version cannot be added. \
-             To fix: use one spec.image for all, then delete the pod",
-            facts.server.version
+        Message::with_remedy(
+            format!(
+                "{name} runs {}, the group {own}: a replica of another major version cannot be \
+                 added",
+                facts.server.version
+            ),
+            "use one spec.image for all, then delete the pod",
         )
     })
 }
@@ -159,7 +178,7 @@ fn other_version(observation: &Observation) -> Option<String> {
 pub fn other_collation(
     observation: &Observation,
     whose: impl Fn(&Facts) -> bool,
-) -> Option<String> {
+) -> Option<Message> {
     let wanted = &observation.group.pods.collation;
     let mut answers =
         observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)));
@@ -167,10 +186,15 @@ pub fn other_collation(
         |server: &Server| !server.collation.is_empty() && !is_same(&server.collation, wanted);
     let (name, facts) = answers.find(|(_, facts)| whose(facts) && is_other(&facts.server))?;
     let own = &facts.server.collation;
-    Some(format!(
-        "{name} has collation {own}, set when its volume was created, but spec.collation is \
-         {wanted}. To fix: delete the group, keep its volumes, and reapply it with \
-         spec.collation: {own}; or, if that volume has no databases yet, delete its PVC and pod"
+    Some(Message::with_remedy(
+        format!(
+            "{name} has collation {own}, set when its volume was created, but spec.collation is \
+             {wanted}"
+        ),
+        format!(
+            "delete the group, keep its volumes, and reapply it with spec.collation: {own}; or, if \
+             that volume has no databases yet, delete its PVC and pod"
+        ),
     ))
 }
 
@@ -216,7 +240,10 @@ mod tests {
         for (server, mode, wanted) in table {
             let refusal = alone(&name, mode, &server);
             assert_eq!(refusal.is_some(), wanted.is_some(), "{server:?}");
-            assert!(wanted.is_none_or(|wanted| refusal.unwrap().contains(wanted)), "{server:?}");
+            assert!(
+                wanted.is_none_or(|wanted| refusal.unwrap().to_string().contains(wanted)),
+                "{server:?}"
+            );
         }
     }
 

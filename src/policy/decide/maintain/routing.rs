@@ -1,9 +1,12 @@
 //! Checks whether the Services lead clients to the primary.
 
 use super::fence;
-use crate::decide::{
-    diagnose::View,
-    observation::{Failing, Work},
+use crate::{
+    decide::{
+        diagnose::View,
+        observation::{Failing, Work},
+    },
+    model::Message,
 };
 use std::time::Duration;
 
@@ -33,25 +36,29 @@ pub fn is_refused(view: &View<'_>) -> bool {
 }
 
 /// A sentence about a primary that serves while the API server refuses to lead the Services to it.
-pub fn not_routed(view: &View<'_>) -> Option<String> {
+pub fn not_routed(view: &View<'_>) -> Option<Message> {
     let refused = refused(view)?;
     (!is_routed(view) && view.record.is_settled() && view.primary_serves()).then(|| {
-        format!(
-            "{} is primary, but clients cannot be routed to it: {}. To fix: repair the blocking \
-             admission webhook or policy, or exempt namespace {} from it",
-            view.record.primary(),
-            refused.short(),
-            view.observation.group.namespace
+        Message::with_remedy(
+            format!(
+                "{} is primary, but clients cannot be routed to it: {}",
+                view.record.primary(),
+                refused.short()
+            ),
+            format!(
+                "repair the blocking admission webhook or policy, or exempt namespace {} from it",
+                view.observation.group.namespace
+            ),
         )
     })
 }
 
 /// A sentence about a Service that has no address from its load balancer yet.
-pub fn without_address(view: &View<'_>) -> Option<String> {
+pub fn without_address(view: &View<'_>) -> Option<Message> {
     let service = view.observation.routed.without_address.first()?;
     let namespace = &view.observation.group.namespace;
-    Some(format!(
-        "Service {service} has no address from its load balancer yet; if this persists, run: \
-         kubectl describe service {service} -n {namespace}"
+    Some(Message::with_remedy(
+        format!("Service {service} has no address from its load balancer yet"),
+        format!("if this persists, run: kubectl describe service {service} -n {namespace}"),
     ))
 }

@@ -8,7 +8,7 @@ use crate::{
         observation::{Facts, Probe, Replica},
         twin,
     },
-    model::{ReplicaName, name::hash},
+    model::{Message, ReplicaName, name::hash},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -192,7 +192,7 @@ pub fn disable_sa(observation: &Observation) -> Vec<Step> {
 }
 
 /// A message about instances that refuse every administrator the operator knows.
-pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
+pub fn refused(observation: &Observation) -> Option<(Reason, Message)> {
     let answering = observation
         .replicas
         .iter()
@@ -208,14 +208,19 @@ pub fn refused(observation: &Observation) -> Option<(Reason, String)> {
         ". If that password is lost and these volumes are new, delete their PVCs and pods: an \
          instance takes MSSQL_SA_PASSWORD only at its first start",
     );
-    let message = format!(
-        "login failed on {refusing} for the operator, and for sa (Secret {secret}, key {key}), \
-         which is needed to repair its logins. To fix: put the former values back into Secret \
-         {}-operator, or the current sa password into its Secret, or run ALTER LOGIN [sa] WITH \
-         PASSWORD = N'<password from the Secret>' and ALTER LOGIN [sa] ENABLE there as another \
-         administrator; you can disable sa afterwards{}",
-        observation.group.name,
-        afresh.unwrap_or_default()
+    let message = Message::with_remedy(
+        format!(
+            "login failed on {refusing} for the operator, and for sa (Secret {secret}, key {key}), \
+             which is needed to repair its logins"
+        ),
+        format!(
+            "put the former values back into Secret {}-operator, or the current sa password into \
+             its Secret, or run ALTER LOGIN [sa] WITH PASSWORD = N'<password from the Secret>' and \
+             ALTER LOGIN [sa] ENABLE there as another administrator; you can disable sa \
+             afterwards{}",
+            observation.group.name,
+            afresh.unwrap_or_default()
+        ),
     );
     Some((Reason::CredentialsRefused, message))
 }

@@ -8,7 +8,7 @@ use crate::{
         diagnose::{View, list},
     },
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         backup::{BackupReport, LOGIN},
         managed::{FoundKeys, ObjectChange},
     },
@@ -37,10 +37,12 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         if !is_ours || listed.contains(thumbprint) {
             continue;
         }
-        let message = format!(
-            "{database} is encrypted by certificate {thumbprint}, which no listed Secret has. To \
-             fix: run BACKUP CERTIFICATE on the primary, and add a Secret with its files to \
-             spec.encryption.certificates"
+        let message = Message::with_remedy(
+            format!(
+                "{database} is encrypted by certificate {thumbprint}, which no listed Secret has"
+            ),
+            "run BACKUP CERTIFICATE on the primary, and add a Secret with its files to \
+             spec.encryption.certificates",
         );
         differences.push(Difference::new(Reason::CertificateNotInSpec, message));
         for (replica, _) in all.iter().filter(|(_, keys)| !keys.has_private_key(thumbprint)) {
@@ -75,7 +77,7 @@ fn install(
         },
     };
     let mut difference = Difference::change(view, replica, change);
-    difference.message.insert_str(0, &format!("Secret {secret}: "));
+    difference.message = difference.message.prefixed(format!("Secret {secret}: "));
     if difference.reason == Reason::Applying {
         difference.reason = Reason::CertificateMissing;
     }
@@ -89,17 +91,19 @@ fn listed(observation: &Observation) -> Option<BTreeSet<&String>> {
 }
 
 /// A sentence about certificates that retained backups need, and that have left the spec.
-pub fn still_needed(observation: &Observation) -> Option<String> {
+pub fn still_needed(observation: &Observation) -> Option<Message> {
     let listed = listed(observation)?;
     let reports = observation.backups.reports.values().filter_map(|row| match &row.report {
         BackupReport::Protection(coverage) => Some(coverage.certificates.keys()),
         BackupReport::Restoring { .. } => None,
     });
     let needed: BTreeSet<_> = reports.flatten().collect();
-    Some(format!(
-        "retained backups need certificate {:.200}, which no listed Secret has. To fix: keep its \
-         Secret in spec.encryption.certificates until they expire",
-        list(needed.difference(&listed))?
+    Some(Message::with_remedy(
+        format!(
+            "retained backups need certificate {:.200}, which no listed Secret has",
+            list(needed.difference(&listed))?
+        ),
+        "keep its Secret in spec.encryption.certificates until they expire",
     ))
 }
 

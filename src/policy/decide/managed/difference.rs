@@ -3,7 +3,7 @@
 use crate::{
     decide::{Reason, Step, diagnose::View},
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         managed::{FoundObjects, ObjectChange},
     },
 };
@@ -20,21 +20,21 @@ pub struct Difference {
     /// `None`: it is about the whole group.
     pub replica: Option<ReplicaName>,
     pub reason: Reason,
-    pub message: String,
+    pub message: Message,
     pub steps: Vec<Step>,
 }
 
 impl Difference {
-    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
+    pub fn new(reason: Reason, message: impl Into<Message>) -> Self {
         Self {
             replica: None,
             reason,
-            message: format!("{:.MAX_MESSAGE_LENGTH$}", message.into()),
+            message: message.into().map_cause(|cause| format!("{cause:.MAX_MESSAGE_LENGTH$}")),
             steps: vec![],
         }
     }
 
-    pub fn on(replica: &ReplicaName, reason: Reason, message: impl Into<String>) -> Self {
+    pub fn on(replica: &ReplicaName, reason: Reason, message: impl Into<Message>) -> Self {
         Self { replica: Some(replica.clone()), ..Self::new(reason, message) }
     }
 
@@ -46,7 +46,11 @@ impl Difference {
         let mut difference = match failed.and_then(|it| it.lasting.as_ref()) {
             Some(error) => {
                 let (reason, remedy) = if_refused(&change, failed.and_then(|it| it.number));
-                Self::on(replica, reason, format!("{title} fails: {error}. To fix: {remedy}"))
+                Self::on(
+                    replica,
+                    reason,
+                    Message::with_remedy(format!("{title} fails: {error}"), remedy),
+                )
             }
             None => Self::on(replica, Reason::Applying, title),
         };
@@ -69,9 +73,9 @@ impl Difference {
         self
     }
 
-    pub fn in_words(&self) -> String {
+    pub fn in_words(&self) -> Message {
         match &self.replica {
-            Some(replica) => format!("{replica}: {}", self.message),
+            Some(replica) => self.message.clone().map_cause(|cause| format!("{replica}: {cause}")),
             None => self.message.clone(),
         }
     }
@@ -112,7 +116,7 @@ pub fn read<'a, T: 'a>(
 }
 
 /// The content of a Secret, or why there is none. `reason` is that for a wrong one.
-pub fn given<T>(secret: Option<&Result<T, String>>, reason: Reason) -> Result<&T, Difference> {
+pub fn given<T>(secret: Option<&Result<T, Message>>, reason: Reason) -> Result<&T, Difference> {
     let unread = || Difference::new(Reason::NotRead, "a Secret has not been read yet");
-    secret.ok_or_else(unread)?.as_ref().map_err(|why| Difference::new(reason, why))
+    secret.ok_or_else(unread)?.as_ref().map_err(|why| Difference::new(reason, why.clone()))
 }

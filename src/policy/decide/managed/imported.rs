@@ -5,7 +5,7 @@ use super::difference::{Difference, given};
 use crate::{
     decide::{Observation, Reason},
     model::{
-        LoginName,
+        LoginName, Message,
         managed::{Entries, Entry, ImportedObjects, ObjectKind, ServerObject},
         name::is_same,
     },
@@ -52,9 +52,9 @@ pub(super) fn unused_jobs(observation: &Observation) -> Option<Difference> {
     let name =
         secret(observation).filter(|_| !observation.group.managed.copies(ObjectKind::Jobs))?;
     let jobs = objects(observation).ok()?.get(&ObjectKind::Jobs)?;
-    let message = format!(
-        "the jobs in Secret {name} are not imported. To fix: set \
-                 spec.serverObjects.agentJobs to Synchronize before the cutover"
+    let message = Message::with_remedy(
+        format!("the jobs in Secret {name} are not imported"),
+        "set spec.serverObjects.agentJobs to Synchronize before the cutover",
     );
     (!jobs.is_empty()).then(|| Difference::new(Reason::NotCopied, message))
 }

@@ -8,8 +8,8 @@ use super::{
 use crate::{
     decide::{Reason, desired, diagnose::View},
     model::{
-        ReplicaName,
-        group::AGENT_NEEDS_SHORT_NAME,
+        Message, ReplicaName,
+        group::agent_needs_short_name,
         managed::{
             AgentJob, AgentJobs, FoundObjects, Hidden, Item, Items, JobSwitch, ManagedSpec,
             ObjectChange, ObjectKind, ServerObject, StoredSnapshot,
@@ -172,7 +172,7 @@ fn not_copied(name: &str, job: &AgentJob) -> Option<Difference> {
         Ok(_) => return None,
     };
     let remedy = "maintain it on every replica yourself, and list it in spec.serverObjects.exclude";
-    Some(Difference::new(Reason::NotCopied, format!("{what}. To fix: {remedy}")))
+    Some(Difference::new(Reason::NotCopied, Message::with_remedy(what, remedy)))
 }
 
 fn stopped_agent(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
@@ -183,13 +183,14 @@ fn stopped_agent(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
         && !view.replica(replica)?.pod.outdated;
     is_stopped.then(|| match replica.is_too_long() {
         true => {
-            let message = format!(
-                "its name exceeds {MAX_SERVER_NAME_LENGTH} characters. {AGENT_NEEDS_SHORT_NAME}"
-            );
+            let message = agent_needs_short_name(&format!(
+                "its name exceeds {MAX_SERVER_NAME_LENGTH} characters"
+            ));
             Difference::on(replica, Reason::NotCopied, message)
         }
         false => {
-            let message = "SQL Server Agent is not running. To fix: kubectl quorate restart";
+            let message =
+                Message::with_remedy("SQL Server Agent is not running", "kubectl quorate restart");
             Difference::on(replica, Reason::RestartRequired, message)
         }
     })

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     decide::{Observation, Reason, diagnose::View, observation::twin::Reading, twin},
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         managed::{
             AccessRight, Items, ObjectChange, ObjectKind, Permission, PermissionState,
             PrincipalChange, Principals, Securable, ServerObject, SystemAccess, has_name,
@@ -116,9 +116,9 @@ fn apply(view: &View<'_>, goal: &Goal<'_>, instance: &Principals) -> Vec<Differe
 }
 
 fn lost_access(replica: &ReplicaName, access: &SystemAccess) -> Difference {
-    let message = format!(
-        "{access} is not copied. To fix: create what it names with spec.serverObjects.scripts, and \
-         GRANT it there"
+    let message = Message::with_remedy(
+        format!("{access} is not copied"),
+        "create what it names with spec.serverObjects.scripts, and GRANT it there",
     );
     Difference::on(replica, Reason::NotCopied, message)
 }
@@ -130,9 +130,9 @@ fn waiting(view: &View<'_>, replica: &ReplicaName, object: &ServerObject) -> Dif
         ServerObject::DefaultDatabase(_, name)
             if own.is_some_and(|own| !has_database(own.databases.keys(), name)) =>
         {
-            let message = format!(
-                "{object} is not in the group, so a failover replaces it. To fix: ALTER LOGIN .. \
-                 WITH DEFAULT_DATABASE"
+            let message = Message::with_remedy(
+                format!("{object} is not in the group, so a failover replaces it"),
+                "ALTER LOGIN .. WITH DEFAULT_DATABASE",
             );
             Difference::on(replica, Reason::NotCopied, message)
         }
@@ -157,7 +157,7 @@ fn other_sid(replica: &ReplicaName, login: &str) -> Difference {
     Difference::on(
         replica,
         Reason::LoginsDiffer,
-        format!("login {login} has a different SID here. To fix: {remedy}"),
+        Message::with_remedy(format!("login {login} has a different SID here"), remedy),
     )
 }
 
@@ -220,8 +220,10 @@ fn follow(
             continue;
         }
         if here.is_administrator(login) {
-            let message =
-                format!("login {login} has a server role here. To fix: take that role from it");
+            let message = Message::with_remedy(
+                format!("login {login} has a server role here"),
+                "take that role from it",
+            );
             differences.push(Difference::on(replica, Reason::ObjectRefused, message));
         }
         source.logins.insert(login.clone(), facts.clone());
@@ -252,13 +254,13 @@ fn follow(
 }
 
 /// Why a follower cannot get its leader's logins, if it has no condition that says so.
-pub fn refused_for_twin(observation: &Observation) -> Option<String> {
+pub fn refused_for_twin(observation: &Observation) -> Option<Message> {
     let kind = ObjectKind::Logins;
     let view = View::of(observation)
         .filter(|_| has_offer(observation) && !observation.group.managed.copies(kind))?;
     let mut instances = observation.managed.instances.iter();
     let unread =
-        instances.find_map(|(name, it)| Some(format!("{name}: {}", it.errors.get(&kind)?)));
+        instances.find_map(|(name, it)| Some(format!("{name}: {}", it.errors.get(&kind)?).into()));
     unread.or_else(|| {
         Some(compare(&view).iter().find(|it| it.reason != Reason::Applying)?.in_words())
     })
@@ -277,7 +279,10 @@ fn not_copied(primary: &Principals, is_copied: impl Fn(&str) -> bool) -> Vec<Dif
         logins.map(|name| format!("login {name}")).chain(permissions.map(Permission::to_string));
     let remedy = "use spec.serverObjects.scripts, and list the login in spec.serverObjects.exclude";
     all.map(|what| {
-        Difference::new(Reason::NotCopied, format!("{what} is not copied. To fix: {remedy}"))
+        Difference::new(
+            Reason::NotCopied,
+            Message::with_remedy(format!("{what} is not copied"), remedy),
+        )
     })
     .collect()
 }

@@ -21,7 +21,7 @@ pub use login::refused_for_twin;
 pub use serving::may_run_jobs;
 
 use super::{Observation, Reason, Step, diagnose::View, reason::Effect, twin};
-use crate::model::{ReplicaName, condition::ConditionType, managed::ObjectKind};
+use crate::model::{Message, ReplicaName, condition::ConditionType, managed::ObjectKind};
 use std::collections::BTreeMap;
 use strum::VariantArray as _;
 
@@ -137,16 +137,9 @@ pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
         .find(|it| it.replica.as_ref() == Some(replica) && !it.reason.has(Effect::Advisory))
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("writers wait for the logins and jobs of Secret {secret}: {}", .first.in_words())]
-pub struct AwaitedObjects {
-    secret: String,
-    first: Difference,
-}
-
 /// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot
 /// has to hold all of it. An object that SQL Server refuses holds up nothing.
-pub fn awaited_by_import(view: &View<'_>) -> Option<AwaitedObjects> {
+pub fn awaited_by_import(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let secret = imported::secret(observation)?;
     let primary = view.record.primary();
@@ -160,5 +153,6 @@ pub fn awaited_by_import(view: &View<'_>) -> Option<AwaitedObjects> {
         };
         login::compare(view).into_iter().find(is_next).or_else(|| spec_login::awaits_sid(view))
     };
-    Some(AwaitedObjects { secret: secret.clone(), first: unstored.or_else(logins)? })
+    let first = unstored.or_else(logins)?.in_words();
+    Some(first.prefixed(format!("writers wait for the logins and jobs of Secret {secret}: ")))
 }

@@ -8,7 +8,7 @@ use crate::{
         twin,
     },
     model::{
-        Group, Mode, ReplicaName,
+        Group, Message, Mode, ReplicaName,
         managed::{FoundRouting, LISTENER, ObjectChange, RouteTo, RoutingList},
         service::SQL_PORT,
     },
@@ -79,10 +79,9 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         }
         Some(Err(error)) => format!("fails: {}", error.trim_end_matches('.')),
     };
-    let message = format!(
-        "a login with ApplicationIntent=ReadOnly {why}. To fix: connect readers to Service {}-ro, \
-         and remove spec.readOnlyRouting",
-        group.name
+    let message = Message::with_remedy(
+        format!("a login with ApplicationIntent=ReadOnly {why}"),
+        format!("connect readers to Service {}-ro, and remove spec.readOnlyRouting", group.name),
     );
     Some(Difference::new(Reason::NotRouted, message))
 }

@@ -3,7 +3,7 @@
 use super::difference::Difference;
 use crate::{
     decide::{Observation, Reason, backup::restore, maintain::fence, role},
-    model::Writers,
+    model::{Message, Writers},
 };
 
 /// Whether jobs may run on the primary: the role allows it, and clients can write there.
@@ -22,10 +22,13 @@ pub(super) fn held_jobs(observation: &Observation) -> Option<Difference> {
     let jobs = observation.managed.found(observation.primary_name()?)?.jobs.as_ref()?;
     let is_due = observation.upgrade.is_none() && jobs.values().any(|job| job.is_held);
     is_due.then(|| {
-        let message = format!(
-            "Agent jobs stay disabled, because the group's role is {} and they may run elsewhere. \
-             To fix: if they are to run here, set spec.serverObjects.reinstate to {}",
-            role.name, role.since
+        let message = Message::with_remedy(
+            format!(
+                "Agent jobs stay disabled, because the group's role is {} and they may run \
+                 elsewhere",
+                role.name
+            ),
+            format!("if they are to run here, set spec.serverObjects.reinstate to {}", role.since),
         );
         Difference::new(Reason::JobsHeld, message)
     })

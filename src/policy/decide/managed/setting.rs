@@ -7,7 +7,7 @@ use crate::{
         diagnose::{View, list},
     },
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         managed::{FoundSettings, ObjectChange},
     },
 };
@@ -40,24 +40,25 @@ fn option(
     name: &str,
     value: i64,
 ) -> Option<Difference> {
-    let refused = |why| {
+    let refused = |why: Message| {
         Some(Difference::on(
             replica,
             Reason::ObjectRefused,
-            format!("spec.serverObjects.settings '{name}' {why}"),
+            why.prefixed(format!("spec.serverObjects.settings '{name}' ")),
         ))
     };
     let Some((key, option)) = found.options.iter().find(|(key, _)| is_named(key, name)) else {
         let closest = found.options.keys().min_by_key(|key| strsim::levenshtein(key, name))?;
-        return refused(format!(
-            "is not in sys.configurations. To fix: correct it; the closest is '{closest}'"
+        return refused(Message::with_remedy(
+            "is not in sys.configurations",
+            format!("correct it; the closest is '{closest}'"),
         ));
     };
     // 0 asks for automatic configuration, also where it is below the minimum.
     if value != 0 && !(option.minimum..=option.maximum).contains(&value) {
-        return refused(format!(
-            "is {value}. To fix: use {} to {}",
-            option.minimum, option.maximum
+        return refused(Message::with_remedy(
+            format!("is {value}"),
+            format!("use {} to {}", option.minimum, option.maximum),
         ));
     }
     let is_in_use = option.in_use == value || ADJUSTED.contains(&key.as_str());
@@ -74,8 +75,10 @@ fn option(
         );
         return Some(difference.announced(Reason::SettingChanged, message));
     }
-    let message =
-        format!("'{name}' takes effect at the next start. To fix: kubectl quorate restart");
+    let message = Message::with_remedy(
+        format!("'{name}' takes effect at the next start"),
+        "kubectl quorate restart",
+    );
     (!is_in_use).then(|| Difference::on(replica, Reason::RestartRequired, message))
 }
 
@@ -99,8 +102,9 @@ fn others(
     let servers = found.linked_servers.symmetric_difference(&primary.linked_servers);
     let options = options.map(|(key, _)| format!("'{key}'"));
     let what = list(options.chain(servers.map(|name| format!("linked server {name}"))).take(5))?;
-    let message = format!(
-        "differs from the primary in {what}. To fix: use spec.serverObjects.settings or scripts"
+    let message = Message::with_remedy(
+        format!("differs from the primary in {what}"),
+        "use spec.serverObjects.settings or scripts",
     );
     Some(Difference::on(replica, Reason::SettingsDiffer, message))
 }

@@ -11,7 +11,7 @@ use crate::{
         role, twin,
     },
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         managed::{
             Entries, Entry, EntryVersion, Hidden, Item, Items, Msdb, ObjectChange, ObjectKind,
             PART, ServerObject, StoredSnapshot, has_name,
@@ -394,10 +394,9 @@ fn only_here(
             && !is_orphan(entries, key)
     });
     own.map(|(_, item)| {
-        let message = format!(
-            "{} is not on the primary. To fix: create it there, drop it here, or list it in \
-             spec.serverObjects.exclude",
-            item.object
+        let message = Message::with_remedy(
+            format!("{} is not on the primary", item.object),
+            "create it there, drop it here, or list it in spec.serverObjects.exclude",
         );
         Difference::on(replica.name, Reason::OnlyOnSecondary, message)
     })

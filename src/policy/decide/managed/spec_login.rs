@@ -12,7 +12,7 @@ use crate::{
         observation::Facts,
         role,
     },
-    model::{DatabaseName, GroupRole, Login, ReplicaName, backup, group::unwanted_roles},
+    model::{DatabaseName, GroupRole, Login, Message, ReplicaName, backup, group::unwanted_roles},
 };
 use std::collections::BTreeSet;
 
@@ -55,7 +55,7 @@ pub fn compare(view: &View<'_>) -> Vec<Difference> {
 }
 
 /// The message of the first difference with this reason.
-pub fn first(view: &View<'_>, reason: Reason) -> Option<String> {
+pub fn first(view: &View<'_>, reason: Reason) -> Option<Message> {
     compare(view).into_iter().find(|it| it.reason == reason).map(|it| it.message)
 }
 
@@ -257,6 +257,9 @@ fn other_sids(view: &View<'_>, primary: &Facts, logins: &[Login]) -> Option<Diff
         }
     }
     let remedy = "run DROP LOGIN there; it is re-created with the primary's SID";
-    let message = format!("login SID differs from the primary: {}. To fix: {remedy}", list(found)?);
+    let message = Message::with_remedy(
+        format!("login SID differs from the primary: {}", list(found)?),
+        remedy,
+    );
     Some(Difference::new(Reason::LoginsDiffer, message))
 }

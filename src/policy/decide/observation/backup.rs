@@ -1,7 +1,7 @@
 //! What a pass knows of the backups and restores of a group.
 
 use crate::model::{
-    DatabaseName, Lsn,
+    DatabaseName, Lsn, Message,
     backup::{BackupReport, JobOutcome, JobResult, Problem},
     backup_spec::JobKind,
 };
@@ -19,7 +19,7 @@ pub struct BackupFacts {
     /// Why reports are missing, as far as SQL Server or Kubernetes show it.
     pub silence: String,
     /// What is wrong with the Secrets of stores, by their name.
-    pub wrong_secrets: BTreeMap<String, String>,
+    pub wrong_secrets: BTreeMap<String, Message>,
     /// The Jobs that were read. `None`: there is no such Job.
     pub jobs: BTreeMap<JobKind, Option<JobFacts>>,
     /// The last restore, if it has failed.
@@ -141,5 +141,5 @@ pub struct LastDrill {
     /// A hash of the settings that it ran with.
     pub settings: String,
     /// What it has restored, or why it failed.
-    pub outcome: Result<JobResult, String>,
+    pub outcome: Result<JobResult, Message>,
 }

@@ -1,6 +1,6 @@
 //! What Kubernetes reports about pods, and what is known of their update.
 
-use crate::model::{Mode, ReplicaName, group::Pods};
+use crate::model::{Message, Mode, ReplicaName, group::Pods};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -187,7 +187,7 @@ pub struct UpdateFacts {
     /// Why a pod could not start with the TLS or admin Secret that the spec names, and the remedy.
     /// `None`: both are usable.
     #[serde(default)]
-    pub unusable_secrets: Option<String>,
+    pub unusable_secrets: Option<Message>,
 }
 
 impl UpdateFacts {

@@ -25,9 +25,9 @@ use super::{
     twin, volumes,
 };
 use crate::model::{
-    Mode, ReplicaName,
+    Message, Mode, ReplicaName,
     condition::ConditionType,
-    diagnosis::{ALSO, Diagnosis},
+    diagnosis::Diagnosis,
     quorum,
     status::{DatabaseStatus, ReplicaStatus},
 };
@@ -54,7 +54,7 @@ pub struct Report {
     /// The product version of the primary.
     pub version: Option<String>,
     /// The warnings: the reason and one sentence for each.
-    pub warnings: Vec<(Reason, String)>,
+    pub warnings: Vec<(Reason, Message)>,
     /// The update of the pods. `None`: all of them have the settings of the spec.
     pub update: Option<UpdateProgress>,
 }
@@ -76,15 +76,21 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     };
     let version = view.primary_facts().map(|facts| facts.server.version.clone());
     let update = update::progress(&view, plan);
-    let (mut conditions, diagnosis) = conditions(&view, plan, routed, synchronized, wanted);
+    let (mut conditions, mut diagnosis) = conditions(&view, plan, routed, synchronized, wanted);
     conditions.push(updated(update.as_ref(), plan));
     let of_volumes = volumes::problems(observation);
     conditions.push(volumes_intact(observation, of_volumes.first()));
     let (status, reason, message) = pages::condition(observation);
-    conditions.push(Condition { kind: ConditionType::PagesIntact, status, reason, message });
+    conditions.push(Condition {
+        kind: ConditionType::PagesIntact,
+        status,
+        reason,
+        message: message,
+    });
     let mut differences = Vec::new();
     for (kind, own) in managed::by_condition(&view) {
         let (status, reason, message) = objects::condition(kind, &own);
+        diagnosis.note(kind, &message);
         conditions.push(Condition { kind, status, reason, message });
         differences.extend(own);
     }
@@ -123,7 +129,7 @@ fn may_serve(view: &View<'_>, plan: &Plan) -> bool {
 
 /// A warning about replicas that are unhealthy, or that the operator has not been able to ask for a
 /// while.
-fn lasting(observation: &Observation, plan: &Plan) -> Option<(Reason, String)> {
+fn lasting(observation: &Observation, plan: &Plan) -> Option<(Reason, Message)> {
     let lasts =
         observation.replicas.values().any(|replica| observation.silence(replica).as_secs() >= 30);
     let is_due =
@@ -138,17 +144,22 @@ fn updated(update: Option<&UpdateProgress>, plan: &Plan) -> Condition {
         Some(update) => (plan.reason, format!("{} pods are up to date", update.updated)),
         None => (Reason::Healthy, "every pod is up to date".into()),
     };
-    Condition { kind: ConditionType::Updated, status: update.is_none().into(), reason, message }
+    Condition {
+        kind: ConditionType::Updated,
+        status: update.is_none().into(),
+        reason,
+        message: message.into(),
+    }
 }
 
-fn volumes_intact(observation: &Observation, problem: Option<&(Reason, String)>) -> Condition {
+fn volumes_intact(observation: &Observation, problem: Option<&(Reason, Message)>) -> Condition {
     let kind = ConditionType::VolumesIntact;
     if observation.claims.is_none() {
         return Condition {
             kind,
             status: None,
             reason: Reason::NotWatched,
-            message: volumes::UNREAD.into(),
+            message: volumes::unread(),
         };
     }
     let well = || (Reason::Healthy, "no PVC is being deleted, missing or left over".into());
@@ -198,7 +209,7 @@ fn conditions(
         && in_sync.status == Some(true)
         && quorum.status == Some(true);
     let why = match failing.filter(|_| reason == plan.reason && !why.is_empty()) {
-        Some(failing) => format!("{why}{ALSO}{failing}"),
+        Some(failing) => why.and(failing),
         None => why,
     };
     let is_blind = plan.reason == Reason::CannotConnect && may_serve(view, plan);
@@ -207,16 +218,16 @@ fn conditions(
         available.status = None;
     }
     let diagnosis = diagnosis::of(view, reason, &why, &available);
-    let why = diagnosis.to_string();
+    let why = diagnosis.message();
     if diagnosis.outage {
         available.message.clone_from(&why);
     }
     let message = match why.is_empty() {
         true if desired::awaits_upgrade(view.observation) => format!(
             "{}; the group has no databases until a RollingUpgrade copies them here; to begin with empty ones, apply it without spec.stageOf",
-            available.message
-        ),
-        true => format!("{}; {}", available.message, in_sync.message),
+            available.message.cause()
+        ).into(),
+        true => format!("{}; {}", available.message.cause(), in_sync.message.cause()).into(),
         false => why.clone(),
     };
     let ready =
@@ -250,7 +261,7 @@ fn conditions(
 }
 
 fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
-    let condition = |status, reason, message: String| Condition {
+    let condition = |status, reason, message: Message| Condition {
         kind: ConditionType::Available,
         status,
         reason,
@@ -276,7 +287,7 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(holds.into(), reason, message);
     }
     if let Some(message) = fence::in_words(view.observation) {
-        return condition(Some(false), Reason::ReadOnly, message);
+        return condition(Some(false), Reason::ReadOnly, message.into());
     }
     if restore::is_new(view.observation) {
         return condition(
@@ -302,13 +313,13 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
             "writes are blocked: only {present} of the {majority} voters (including the primary) \
              needed for a configuration change are connected"
         );
-        return condition(Some(false), Reason::ConfigurationQuorumLost, message);
+        return condition(Some(false), Reason::ConfigurationQuorumLost, message.into());
     }
     if databases::are_all_restoring(view) {
         let message = format!("every database on {} is RESTORING", view.record.primary());
-        return condition(Some(false), Reason::DatabasesRestoring, message);
+        return condition(Some(false), Reason::DatabasesRestoring, message.into());
     }
-    condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()))
+    condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()).into())
 }
 
 /// Whether a new primary refuses writes as yet. `None`: it does not answer.
@@ -317,7 +328,7 @@ pub fn blocks_writes(observation: &Observation) -> Option<bool> {
     Some(databases::offline(&view).next().is_some() || below_commit_quorum(&view).is_some())
 }
 
-fn below_commit_quorum(view: &View<'_>) -> Option<String> {
+fn below_commit_quorum(view: &View<'_>) -> Option<Message> {
     let own = view.primary()?;
     let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());
     let there = secondaries
@@ -325,17 +336,17 @@ fn below_commit_quorum(view: &View<'_>) -> Option<String> {
         .count() as u32;
     (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
         let quorum = own.commit_quorum;
-        format!(
+        let cause = format!(
             "{there} synchronized secondaries, commit quorum {quorum}: writes get error 988 until \
-             {quorum} are synchronized{}",
-            idle_copies(view)
-        )
+             {quorum} are synchronized"
+        );
+        Message::from(cause).and(idle_copies(view))
     })
 }
 
 /// What a user can do if a copy needs new log to become synchronized, while SQL Server refuses to
 /// write any.
-fn idle_copies(view: &View<'_>) -> String {
+fn idle_copies(view: &View<'_>) -> Message {
     let idle = databases::checkpoints(view).into_iter().filter_map(|step| match step {
         Step::Checkpoint { database, .. } => {
             Some(format!("USE {}; CHECKPOINT;", database.quoted()))
@@ -344,15 +355,18 @@ fn idle_copies(view: &View<'_>) -> String {
     });
     let statements: Vec<_> = idle.collect();
     if statements.is_empty() {
-        return String::new();
+        return Message::default();
     }
-    format!(
-        "; a connected secondary is waiting for new log, which SQL Server refuses to write \
-         (CHECKPOINT, error 988). To fix: stop the clients, then run on {}, in one batch: ALTER \
-         AVAILABILITY GROUP {} SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 0); {}",
-        view.record.primary(),
-        view.observation.group.name.quoted(),
-        statements.join(" ")
+    Message::with_remedy(
+        "a connected secondary is waiting for new log, which SQL Server refuses to write \
+         (CHECKPOINT, error 988)",
+        format!(
+            "stop the clients, then run on {}, in one batch: ALTER AVAILABILITY GROUP {} SET \
+             (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 0); {}",
+            view.record.primary(),
+            view.observation.group.name.quoted(),
+            statements.join(" ")
+        ),
     )
 }
 
@@ -361,7 +375,7 @@ fn synchronization(
     plan: &Plan,
     synchronized: u32,
     wanted: u32,
-) -> (Reason, String) {
+) -> (Reason, Message) {
     let good = synchronized >= wanted && databases::all_there(view);
     let reason = match plan.reason {
         _ if good => Reason::Healthy,
@@ -375,14 +389,14 @@ fn synchronization(
             "{synchronized} of {wanted} synchronous secondaries have every database synchronized"
         ),
     };
-    (reason, message)
+    (reason, message.into())
 }
 
 /// Whether another replica would be promoted if the primary failed now.
-fn failover_ready(view: &View<'_>) -> (Reason, String) {
+fn failover_ready(view: &View<'_>) -> (Reason, Message) {
     let group = &view.observation.group;
     if let Some(message) = warnings::single_replica(group) {
-        return (Reason::SingleReplica, message);
+        return (Reason::SingleReplica, message.into());
     }
     if group.paused {
         return (Reason::Paused, "spec.paused is true".into());
@@ -401,7 +415,7 @@ fn failover_ready(view: &View<'_>) -> (Reason, String) {
             survivors.len(),
             view.quorum().need(survivors.clone())
         );
-        return (Reason::TooFewAnswers, message);
+        return (Reason::TooFewAnswers, message.into());
     }
     let recorded =
         view.synchronized_secondaries().any(|name| view.record.last().followers.contains(name));
@@ -418,12 +432,12 @@ fn failover_ready(view: &View<'_>) -> (Reason, String) {
              (spec.failover.minimumIntervalSeconds); another would be delayed",
             group.failover.minimum_interval.as_secs()
         );
-        return (Reason::AntiFlap, message);
+        return (Reason::AntiFlap, message.into());
     }
     (Reason::Healthy, "a synchronized secondary can take over".into())
 }
 
-fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, String) {
+fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, Message) {
     let wanted = view.observation.group.wanted_commit_quorum();
     let Some(in_force) = view.serving().map(|own| own.commit_quorum) else {
         return (Reason::Lost, "no primary".into());
@@ -434,9 +448,9 @@ fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, String) {
     if in_force != wanted {
         return (
             Reason::WaitingForReplica,
-            format!("commit quorum is {in_force}, desired {wanted}"),
+            format!("commit quorum is {in_force}, desired {wanted}").into(),
         );
     }
     let reason = if synchronized >= in_force { Reason::Healthy } else { Reason::Lost };
-    (reason, format!("{synchronized} synchronized secondaries, commit quorum {in_force}"))
+    (reason, format!("{synchronized} synchronized secondaries, commit quorum {in_force}").into())
 }

@@ -6,7 +6,7 @@ use crate::{
         managed::Difference,
         reason::{Effect, Severity},
     },
-    model::{ReplicaName, condition::ConditionType},
+    model::{Message, ReplicaName, condition::ConditionType},
 };
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ const MAX_DIFFERENCES_PER_MESSAGE: usize = 3;
 const MAX_DIFFERENCES_PER_REPLICA: usize = 10;
 
 /// What needs a person comes first, and what is not known comes last.
-pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reason, String) {
+pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reason, Message) {
     let reasons = all.iter().map(|it| it.reason).filter(|reason| !reason.has(Effect::Advisory));
     let worst = reasons.min_by_key(|it| (it.severity() == Severity::Note, it.has(Effect::Unknown)));
     if let Some(reason) = worst {
@@ -31,20 +31,15 @@ pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reas
     (Some(true), reason, message.into())
 }
 
-fn message(all: &[Difference], reason: Reason) -> String {
+fn message(all: &[Difference], reason: Reason) -> Message {
     let sentences: BTreeSet<_> =
         all.iter().filter(|it| it.reason == reason).map(Difference::in_words).collect();
     let more = sentences.len().saturating_sub(MAX_DIFFERENCES_PER_MESSAGE);
-    let rest = (more > 0).then(|| format!("and {more} more"));
-    sentences
-        .into_iter()
-        .take(MAX_DIFFERENCES_PER_MESSAGE)
-        .chain(rest)
-        .collect::<Vec<_>>()
-        .join("; ")
+    let rest = (more > 0).then(|| format!("{more} more").into());
+    sentences.into_iter().take(MAX_DIFFERENCES_PER_MESSAGE).chain(rest).collect()
 }
 
-pub fn warnings(all: &[Difference]) -> impl Iterator<Item = (Reason, String)> {
+pub fn warnings(all: &[Difference]) -> impl Iterator<Item = (Reason, Message)> {
     let reasons: BTreeSet<_> =
         all.iter().map(|it| it.reason).filter(|it| it.severity() != Severity::Note).collect();
     reasons.into_iter().map(|reason| (reason, message(all, reason)))
@@ -56,5 +51,5 @@ pub fn behind(replica: &ReplicaName, all: &[Difference]) -> Vec<String> {
             && !it.reason.has(Effect::Advisory)
             && it.reason != Reason::NotRead
     });
-    own.take(MAX_DIFFERENCES_PER_REPLICA).map(|it| it.message.clone()).collect()
+    own.take(MAX_DIFFERENCES_PER_REPLICA).map(|it| it.message.to_string()).collect()
 }

@@ -2,14 +2,14 @@
 
 use crate::{
     decide::{diagnose::list, observation::OrphanedUser},
-    model::name::bracket,
+    model::{Message, name::bracket},
 };
 
 /// So many are named.
 const MAX_NAMED_USERS: usize = 5;
 
 /// A sentence that names them, with the statement that mends the first one.
-pub fn in_words(users: &[OrphanedUser]) -> Option<String> {
+pub fn in_words(users: &[OrphanedUser]) -> Option<Message> {
     let OrphanedUser { database, name, sid, login } = users.first()?;
     let quoted = database.quoted();
     let create = |login: &str| format!("CREATE LOGIN {login} WITH PASSWORD = N'..', SID = 0x{sid}");
@@ -32,5 +32,5 @@ pub fn in_words(users: &[OrphanedUser]) -> Option<String> {
     });
     let more =
         (users.len() > MAX_NAMED_USERS).then(|| format!("{} more", users.len() - MAX_NAMED_USERS));
-    Some(format!("no login gets in as {}. To fix: {remedy}", list(named.chain(more))?))
+    Some(Message::with_remedy(format!("no login gets in as {}", list(named.chain(more))?), remedy))
 }

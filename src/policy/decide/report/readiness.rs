@@ -4,20 +4,23 @@
 //! This only keeps Ready from turning True. A group that is Ready stays so until a fact says
 //! otherwise, so a restart of the operator changes nothing.
 
-use crate::decide::{
-    Reason,
-    diagnose::{View, list},
-    maintain::passwords,
-    managed::spec_login,
+use crate::{
+    decide::{
+        Reason,
+        diagnose::{View, list},
+        maintain::passwords,
+        managed::spec_login,
+    },
+    model::Message,
 };
 
 /// `None`: the group may be Ready.
-pub fn awaited(view: &View<'_>) -> Option<(Reason, String)> {
+pub fn awaited(view: &View<'_>) -> Option<(Reason, Message)> {
     let observation = view.observation;
     let last_reason = observation.unready.as_ref()?;
     let upkeep = &observation.upkeep;
-    let unread = |what: String| (Reason::NotRead, format!("{what} not been read yet"));
-    let missing = |message: String| (Reason::LoginMissing, message);
+    let unread = |what: String| (Reason::NotRead, format!("{what} not been read yet").into());
+    let missing = |message: String| (Reason::LoginMissing, message.into());
     if last_reason == Reason::LogFull.as_str() && observation.progress.primary.is_none() {
         return Some((Reason::LogFull, "a log was full, and has not been read since".into()));
     }

@@ -1,12 +1,15 @@
 //! Reports how the pods of a group are spread over nodes and zones.
 
-use crate::decide::{Observation, Reason};
+use crate::{
+    decide::{Observation, Reason},
+    model::Message,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether every pod has its own node, and whether the pods use more than one zone if there are
 /// several. If a node or a zone fails, all pods on it are lost together. `None`: a pod has no node
 /// yet.
-pub fn of(observation: &Observation) -> Option<(Reason, String)> {
+pub fn of(observation: &Observation) -> Option<(Reason, Message)> {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, replica) in &observation.replicas {
         nodes.entry(replica.pod.node.as_deref()?).or_default().push(name.as_str());
@@ -18,19 +21,22 @@ pub fn of(observation: &Observation) -> Option<(Reason, String)> {
     let zones: BTreeSet<_> =
         observation.replicas.values().filter_map(|replica| replica.pod.zone.as_ref()).collect();
     Some(if !shared.is_empty() {
-        let remedy = "a single point of failure; add nodes and delete one of the pods, or set \
-                      spec.pod.requireSpread";
-        (Reason::SharedNode, format!("{}: {remedy}", together.join(", ")))
+        let cause = format!("{}: a single point of failure", together.join(", "));
+        let remedy = "add nodes and delete one of the pods, or set spec.pod.requireSpread";
+        (Reason::SharedNode, Message::with_remedy(cause, remedy))
     } else if let Some(zone) =
         zones.first().filter(|_| pods > 1 && zones.len() == 1 && observation.has_more_zones)
     {
-        let remedy = "a single point of failure. To fix: add nodes in another zone, then delete \
-                      the PVC and pod of one secondary at a time, waiting for each to reseed and \
-                      synchronize";
-        (Reason::SharedZone, format!("all {pods} pods are in zone {zone}: {remedy}"))
+        let remedy = "add nodes in another zone, then delete the PVC and pod of one secondary at a \
+                      time, waiting for each to reseed and synchronize";
+        let cause = format!("all {pods} pods are in zone {zone}: a single point of failure");
+        (Reason::SharedZone, Message::with_remedy(cause, remedy))
     } else if zones.is_empty() {
-        (Reason::Spread, format!("{pods} pods on {} nodes", nodes.len()))
+        (Reason::Spread, format!("{pods} pods on {} nodes", nodes.len()).into())
     } else {
-        (Reason::Spread, format!("{pods} pods on {} nodes in {} zones", nodes.len(), zones.len()))
+        (
+            Reason::Spread,
+            format!("{pods} pods on {} nodes in {} zones", nodes.len(), zones.len()).into(),
+        )
     })
 }

@@ -15,7 +15,9 @@ use crate::{
         rollout::{configuration, sidecars},
         twin,
     },
-    model::{Group, LoginName, group::AGENT_NEEDS_SHORT_NAME, name::MAX_SERVER_NAME_LENGTH},
+    model::{
+        Group, LoginName, Message, group::agent_needs_short_name, name::MAX_SERVER_NAME_LENGTH,
+    },
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,12 +25,13 @@ use std::{
 };
 
 /// All warnings about a group: the reason and one sentence for each.
-pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
+pub fn warnings(view: &View<'_>) -> Vec<(Reason, Message)> {
     let group = &view.observation.group;
     let mut warnings = Vec::new();
-    let mut warn =
-        |reason, message: Option<String>| warnings.extend(message.map(|message| (reason, message)));
-    warn(Reason::SingleReplica, single_replica(group));
+    let mut warn = |reason, message: Option<Message>| {
+        warnings.extend(message.map(|message| (reason, message)))
+    };
+    warn(Reason::SingleReplica, single_replica(group).map(Message::from));
     let votes = group.voters().count();
     if group.synchronous() == 2 && votes == 2 {
         let exception = match group.is_basic() {
@@ -43,28 +46,25 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         };
         let message = "two synchronous replicas without a configuration-only one cannot fail over \
                        automatically";
-        warn(Reason::TwoSynchronousReplicas, Some(format!("{message} {exception}")));
+        warn(Reason::TwoSynchronousReplicas, Some(format!("{message} {exception}").into()));
     }
     warn(Reason::GeoRemoved, geo_link::warning(view));
-    warn(Reason::TwinIgnored, crate::decide::clone::ignored_twin(view));
+    warn(Reason::TwinIgnored, crate::decide::clone::ignored_twin(view).map(Message::from));
     warn(Reason::ImportFinished, import::left_in_spec(view.observation));
     let image = &group.pods.image;
     if image.ends_with("latest") {
         let message = format!(
             "{image} is a floating tag: new pods may run another version; pin a cumulative update"
         );
-        warn(Reason::MovingTag, Some(message));
+        warn(Reason::MovingTag, Some(message.into()));
     }
     warn(Reason::MixedVersions, mixed_versions(view).or_else(|| long_mixed(view)));
     if let Some(long) = group.replicas.keys().find(|name| name.is_too_long()) {
-        let agent = match group.pods.has_agent() {
-            true => format!(". {AGENT_NEEDS_SHORT_NAME}"),
-            false => String::new(),
-        };
-        let message = format!(
-            "{long} exceeds the documented {MAX_SERVER_NAME_LENGTH} characters for a server \
-             name{agent}"
+        let cause = format!(
+            "{long} exceeds the documented {MAX_SERVER_NAME_LENGTH} characters for a server name"
         );
+        let message =
+            if group.pods.has_agent() { agent_needs_short_name(&cause) } else { cause.into() };
         warn(Reason::LongName, Some(message));
     }
     if group
@@ -78,7 +78,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
         warn(Reason::NoCpuRequest, Some(message.into()));
     }
     let settings = &group.pods.configuration;
-    warn(Reason::UnknownSetting, configuration::unknown_keys(settings));
+    warn(Reason::UnknownSetting, configuration::unknown_keys(settings).map(Message::from));
     warn(Reason::InvalidSetting, configuration::wrong_values(settings, &BTreeMap::new()));
     warn(Reason::SidecarNotReady, sidecars::not_ready(view.observation, |_| true));
     warn(Reason::CertificateStillNeeded, managed::still_needed(view.observation));
@@ -91,7 +91,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warn(Reason::RedoBlocked, progress::blocked_redo(view.observation));
     warn(Reason::SecondariesLag, progress::readers_locked_out(view));
     warn(Reason::SeedingLacksRoom, held_log::lacks_room(view));
-    warn(Reason::VolumePending, view.observation.pending_volume.clone());
+    warn(Reason::VolumePending, view.observation.pending_volume.clone().map(Message::from));
     warn(Reason::LogBackupOverdue, overdue(view));
     warn(Reason::HistoryNotTrimmed, untrimmed(view));
     warn(Reason::UnlistedLogin, unlisted(&view.observation.unlisted_logins));
@@ -102,9 +102,9 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, String)> {
     warn(Reason::LoginsDiffer, spec_login::first(view, Reason::LoginsDiffer));
     warn(Reason::NotRouted, routing::not_routed(view));
     if let Some((kind, why)) = view.observation.unwatched.first_key_value() {
-        let message = format!(
-            "{kind} objects are not watched, so changes are seen late: {why}. To fix: apply the \
-             ClusterRole for this operator version, or check the API server"
+        let message = Message::with_remedy(
+            format!("{kind} objects are not watched, so changes are seen late: {why}"),
+            "apply the ClusterRole for this operator version, or check the API server",
         );
         warn(Reason::NotWatched, Some(message));
     }
@@ -119,7 +119,7 @@ pub fn single_replica(group: &Group) -> Option<String> {
 }
 
 /// A sentence about replicas with the same image and different versions of SQL Server.
-fn mixed_versions(view: &View<'_>) -> Option<String> {
+fn mixed_versions(view: &View<'_>) -> Option<Message> {
     let updated = view.observation.wanted().filter(|(_, replica)| !replica.pod.outdated);
     let versions: BTreeMap<_, _> = updated
         .filter_map(|(name, replica)| Some((&replica.facts()?.server.version, name)))
@@ -127,10 +127,12 @@ fn mixed_versions(view: &View<'_>) -> Option<String> {
     let older = versions.first_key_value()?;
     let newer = versions.last_key_value()?;
     (older != newer).then(|| {
-        format!(
-            "{} runs SQL Server {}, and {} runs {}: the tag of {} has moved. To fix: pin the \
-             newer digest in spec.image (tag@sha256:..), which restarts the pods",
-            older.1, older.0, newer.1, newer.0, view.observation.group.pods.image
+        Message::with_remedy(
+            format!(
+                "{} runs SQL Server {}, and {} runs {}: the tag of {} has moved",
+                older.1, older.0, newer.1, newer.0, view.observation.group.pods.image
+            ),
+            "pin the newer digest in spec.image (tag@sha256:..), which restarts the pods",
         )
     })
 }
@@ -140,7 +142,7 @@ fn mixed_versions(view: &View<'_>) -> Option<String> {
 const MAX_MIXED_VERSION_SECONDS: i64 = 24 * 3_600;
 
 /// A sentence about an update that has left different versions in the group for more than a day.
-fn long_mixed(view: &View<'_>) -> Option<String> {
+fn long_mixed(view: &View<'_>) -> Option<Message> {
     let servers = || view.observation.answers().map(|facts| &facts.server);
     let versions: BTreeSet<_> = servers().map(|server| &server.version).collect();
     let older = *versions.first()?;
@@ -149,11 +151,13 @@ fn long_mixed(view: &View<'_>) -> Option<String> {
         servers().filter(|server| server.version == *newer).map(|server| server.started).min()?
             / 1_000;
     (older != newer && view.observation.at / 1_000 - since > MAX_MIXED_VERSION_SECONDS).then(|| {
-        format!(
-            "the group has run SQL Server {older} and {newer} side by side since {}, which \
-             Microsoft supports only during an update. To fix: finish the update (see condition \
-             Ready)",
-            utc(since)
+        Message::with_remedy(
+            format!(
+                "the group has run SQL Server {older} and {newer} side by side since {}, which \
+                 Microsoft supports only during an update",
+                utc(since)
+            ),
+            "finish the update (see condition Ready)",
         )
     })
 }
@@ -163,7 +167,7 @@ fn long_mixed(view: &View<'_>) -> Option<String> {
 const CERTIFICATE_WARNING_SECONDS: i64 = 10 * 24 * 3_600;
 
 /// A sentence about the server certificate that expires first, if that is soon.
-fn certificate_ends(view: &View<'_>) -> Option<String> {
+fn certificate_ends(view: &View<'_>) -> Option<Message> {
     let pods = view.observation.replicas.iter().map(|(name, replica)| (name, &replica.pod));
     let (ends, name, is_renewed) = pods
         .filter_map(|(name, pod)| Some((pod.certificate_ends?, name, pod.old_certificate)))
@@ -173,76 +177,89 @@ fn certificate_ends(view: &View<'_>) -> Option<String> {
         false => "renew it in the spec.tls.secretName Secret",
     };
     (ends - view.observation.at / 1_000 < CERTIFICATE_WARNING_SECONDS).then(|| {
-        format!(
-            "the certificate of {name} is valid until {}, after which connections fail. To fix: \
-             {remedy}",
-            utc(ends)
+        Message::with_remedy(
+            format!(
+                "the certificate of {name} is valid until {}, after which connections fail",
+                utc(ends)
+            ),
+            remedy,
         )
     })
 }
 
 /// A sentence about logins that the spec no longer lists.
-fn unlisted(logins: &BTreeSet<LoginName>) -> Option<String> {
-    Some(format!(
-        "spec.logins no longer lists {}, which can still connect with unchanged permissions. To \
-         fix: DROP LOGIN {} on every replica",
-        list(logins)?,
-        logins.first()?.quoted(),
+fn unlisted(logins: &BTreeSet<LoginName>) -> Option<Message> {
+    Some(Message::with_remedy(
+        format!(
+            "spec.logins no longer lists {}, which can still connect with unchanged permissions",
+            list(logins)?
+        ),
+        format!("DROP LOGIN {} on every replica", logins.first()?.quoted()),
     ))
 }
 
-fn script_users(view: &View<'_>) -> Option<String> {
+fn script_users(view: &View<'_>) -> Option<Message> {
     let primary = view.observation.primary().filter(|_| view.observation.upgrade.is_none())?;
     let left = primary.databases.iter().flat_map(|(database, facts)| {
         let users =
             facts.users.iter().flat_map(BTreeMap::keys).filter(|user| user.starts_with(RUNNER));
         users.map(move |user| format!("{user} in {database}"))
     });
-    Some(format!(
-        "an upgrade script left user {} without a login. To fix: transfer its objects to dbo with \
-         ALTER AUTHORIZATION, regrant their permissions, and DROP USER",
-        list(left)?
+    Some(Message::with_remedy(
+        format!("an upgrade script left user {} without a login", list(left)?),
+        "transfer its objects to dbo with ALTER AUTHORIZATION, regrant their permissions, and DROP \
+         USER",
     ))
 }
 
-fn delayed_durability(view: &View<'_>) -> Option<String> {
+fn delayed_durability(view: &View<'_>) -> Option<Message> {
     let delayed = view
         .observation
         .primary()?
         .databases
         .iter()
         .filter(|(_, it)| it.in_group && it.delays_durability);
-    Some(format!(
-        "with delayed durability, {} can acknowledge commits that no replica has, and a failover \
-         loses them. To fix: ALTER DATABASE .. SET DELAYED_DURABILITY = DISABLED",
-        list(delayed.map(|(name, _)| name))?
+    Some(Message::with_remedy(
+        format!(
+            "with delayed durability, {} can acknowledge commits that no replica has, and a \
+             failover loses them",
+            list(delayed.map(|(name, _)| name))?
+        ),
+        "ALTER DATABASE .. SET DELAYED_DURABILITY = DISABLED",
     ))
 }
 
 /// It names no exact figure, which would change the status all the time.
-fn nearly_full(view: &View<'_>) -> Option<String> {
+fn nearly_full(view: &View<'_>) -> Option<Message> {
     let (replica, volume) = view.observation.fullest_volume.as_ref()?;
     let percent =
         [1, 5, 10].into_iter().find(|percent| volume.free < volume.size / 100 * percent)?;
-    Some(format!(
-        "a volume of {replica} has less than {percent} % free space, and writes stop when it is \
-         full. To fix: raise size or maxSize in spec.storage, and check log backups"
+    Some(Message::with_remedy(
+        format!(
+            "a volume of {replica} has less than {percent} % free space, and writes stop when it \
+             is full"
+        ),
+        "raise size or maxSize in spec.storage, and check log backups",
     ))
 }
 
-fn untrimmed(view: &View<'_>) -> Option<String> {
-    Some(format!(
-        "old backup history cannot be deleted from msdb on {}. To fix: correct that, or run \
-         sp_delete_backuphistory there regularly",
-        view.observation.backups.untrimmed.as_ref()?
+fn untrimmed(view: &View<'_>) -> Option<Message> {
+    Some(Message::with_remedy(
+        format!(
+            "old backup history cannot be deleted from msdb on {}",
+            view.observation.backups.untrimmed.as_ref()?
+        ),
+        "correct that, or run sp_delete_backuphistory there regularly",
     ))
 }
 
-fn odd_passwords(view: &View<'_>) -> Option<String> {
-    Some(format!(
-        "the password of {} has a newline or byte order mark, so it is refused when typed. To \
-         fix: create its Secret with --from-literal, or from a file without one",
-        list(&view.observation.odd_passwords)?
+fn odd_passwords(view: &View<'_>) -> Option<Message> {
+    Some(Message::with_remedy(
+        format!(
+            "the password of {} has a newline or byte order mark, so it is refused when typed",
+            list(&view.observation.odd_passwords)?
+        ),
+        "create its Secret with --from-literal, or from a file without one",
     ))
 }
 
@@ -256,7 +273,7 @@ fn asks_for_cpu(resources: &serde_json::Value) -> bool {
 const FAILURE_REPORT_THRESHOLD: Duration = Duration::from_secs(30);
 
 /// A sentence about the steps that fail again and again, with their last errors.
-pub fn failing(steps: &[Failing]) -> Option<String> {
+pub fn failing(steps: &[Failing]) -> Option<Message> {
     let lasting: Vec<_> =
         steps.iter().filter(|failing| failing.lasting >= FAILURE_REPORT_THRESHOLD).collect();
     let sentence =
@@ -265,10 +282,10 @@ pub fn failing(steps: &[Failing]) -> Option<String> {
     let known = REMEDIES
         .iter()
         .find(|(error, _)| lasting.iter().any(|failing| failing.number == Some(*error)));
-    let remedy = known.map_or("Quorate retries until you resolve this".into(), |(_, remedy)| {
-        format!("To fix: {remedy}")
-    });
-    (!lasting.is_empty()).then(|| format!("{sentences}. {remedy}"))
+    (!lasting.is_empty()).then(|| match known {
+        Some((_, remedy)) => Message::with_remedy(sentences, *remedy),
+        None => format!("{sentences}. Quorate retries until you resolve this").into(),
+    })
 }
 
 /// For errors whose texts do not say what to do.
@@ -295,7 +312,7 @@ const MAX_LOG_BACKUP_AGE_SECONDS: i64 = 24 * 3_600;
 /// A sentence about managed databases whose last log backup is too old. A database without a log
 /// backup counts from its creation: the first backup that the operator takes is a full backup to
 /// nowhere.
-fn overdue(view: &View<'_>) -> Option<String> {
+fn overdue(view: &View<'_>) -> Option<Message> {
     let backups = view.observation.log_backups.as_ref()?;
     let overdue = list(desired::managed(view.observation).filter_map(|name| {
         let backup = backups.get(name)?;
@@ -306,8 +323,11 @@ fn overdue(view: &View<'_>) -> Option<String> {
         };
         (backup.read - since > MAX_LOG_BACKUP_AGE_SECONDS).then_some(words)
     }))?;
-    Some(format!(
-        "no log backup for more than 24 h: {overdue}; without BACKUP LOG, the log keeps growing \
-         and a restore ends at the last full backup. To fix: set spec.backup"
+    Some(Message::with_remedy(
+        format!(
+            "no log backup for more than 24 h: {overdue}; without BACKUP LOG, the log keeps \
+             growing and a restore ends at the last full backup"
+        ),
+        "set spec.backup",
     ))
 }

@@ -1,7 +1,7 @@
 //! Mistakes in `spec.configuration`. Quorate writes `mssql.conf` itself, so `mssql-conf` cannot
 //! refuse them.
 
-use crate::decide::diagnose::list;
+use crate::{decide::diagnose::list, model::Message};
 use std::collections::BTreeMap;
 
 type Configuration = BTreeMap<String, String>;
@@ -93,10 +93,11 @@ fn wrong_value(key: &str, value: &str) -> Option<String> {
 }
 
 /// A sentence about wrong values, apart from those with which the pods have run before.
-pub fn wrong_values(configuration: &Configuration, former: &Configuration) -> Option<String> {
+pub fn wrong_values(configuration: &Configuration, former: &Configuration) -> Option<Message> {
     let changed = configuration.iter().filter(|(key, value)| former.get(*key) != Some(value));
     let wrong: Vec<_> = changed.filter_map(|(key, value)| wrong_value(key, value)).collect();
-    (!wrong.is_empty()).then(|| format!("{}. To fix: correct spec.configuration", wrong.join("; ")))
+    (!wrong.is_empty())
+        .then(|| Message::with_remedy(wrong.join("; "), "correct spec.configuration"))
 }
 
 /// A sentence about keys that are probably mistyped.

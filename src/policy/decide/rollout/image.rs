@@ -8,7 +8,7 @@ use crate::{
         observation::{ImageCheck, Pod},
     },
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         version::{major, parts},
     },
 };
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// Why the `old` pods cannot get the image of the spec yet: the reason, a sentence, and the next
 /// steps. `None`: it works, or one of the pods runs it already.
-pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String, Vec<Step>)> {
+pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, Message, Vec<Step>)> {
     let image = &view.observation.group.pods.image;
     let has = |pod: &Pod| pod.image.as_ref() == Some(image);
     if view.observation.replicas.values().any(|replica| replica.pod.running && has(&replica.pod)) {
@@ -30,12 +30,9 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
     let answers: Vec<_> =
         nodes.keys().map(|node| (node, view.observation.update.image.get(node))).collect();
     if let Some(why) = answers.iter().find_map(|(node, answer)| unusable(view, node, (*answer)?)) {
-        let remedy = "it is not rolled out. To fix: correct or revert spec.image";
-        return Some((
-            Reason::ImageUnusable,
-            format!("{image} {why}; {remedy}"),
-            checks(view, &nodes),
-        ));
+        let cause = format!("{image} {why}; it is not rolled out");
+        let message = Message::with_remedy(cause, "correct or revert spec.image");
+        return Some((Reason::ImageUnusable, message, checks(view, &nodes)));
     }
     let waits = |answer: &Option<&ImageCheck>| matches!(answer, None | Some(ImageCheck::Runs(_)));
     let open = list(answers.iter().filter(|(_, answer)| waits(answer)).map(|(node, _)| node))?;
@@ -45,7 +42,7 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
     });
     let message =
         format!("{image} is being tested on {open} first{}", delays.next().unwrap_or_default());
-    Some((Reason::Updating, message, checks(view, &nodes)))
+    Some((Reason::Updating, message.into(), checks(view, &nodes)))
 }
 
 /// Checks on nodes that have not tried the image yet, or where that failed long ago.
@@ -121,24 +118,20 @@ const MIB: i64 = 1 << 20;
 /// quarter has to do on a small volume.
 const MIN_FREE_BYTES_FOR_UPGRADE: i64 = 1_024 * MIB;
 
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the volume of {name} has {} MiB free, but upgrading its system databases needs {} MiB. To \
-     fix: increase its size in the spec, or free some space",
-    .free / MIB,
-    .needed / MIB
-)]
-pub struct LackOfSpace<'a> {
-    name: &'a ReplicaName,
-    free: i64,
-    needed: i64,
-}
-
 /// Why a replica should not start with a newer version: its volume is nearly full.
-pub fn lacks_space<'a>(view: &View<'_>, name: &'a ReplicaName) -> Option<LackOfSpace<'a>> {
+pub fn lacks_space(view: &View<'_>, name: &ReplicaName) -> Option<Message> {
     let volume = view.observation.update.volumes.get(name)?;
     let needed = MIN_FREE_BYTES_FOR_UPGRADE.min(volume.size / 4);
     let own = view.facts(name).map(|facts| parts(&facts.server.version));
     let is_newer = version(view).is_none_or(|new| Some(parts(new)) > own);
-    (volume.free < needed && is_newer).then_some(LackOfSpace { name, free: volume.free, needed })
+    (volume.free < needed && is_newer).then(|| {
+        let (free, needed) = (volume.free / MIB, needed / MIB);
+        Message::with_remedy(
+            format!(
+                "the volume of {name} has {free} MiB free, but upgrading its system databases \
+                 needs {needed} MiB"
+            ),
+            "increase its size in the spec, or free some space",
+        )
+    })
 }

@@ -4,14 +4,14 @@ use super::{configuration, image, outdated::has_begun};
 use crate::{
     decide::{Reason, Step, diagnose::View, observation::ImageCheck},
     model::{
-        Mode, ReplicaName,
+        Message, Mode, ReplicaName,
         group::{PodSettings, Pods},
     },
 };
 
 /// Why the `old` pods cannot get the settings of the spec yet: the reason, a sentence, and the next
 /// steps.
-pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String, Vec<Step>)> {
+pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, Message, Vec<Step>)> {
     let observation = view.observation;
     if old.is_empty() {
         return None;
@@ -21,10 +21,9 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
         configuration::wrong_values(&observation.group.pods.configuration, &former?.configuration)
     };
     let refused = || {
-        Some(format!(
-            "a new pod would be refused: {:.600}. To fix: correct the spec, or the quota or policy \
-             that refuses it",
-            observation.update.refusal.as_ref()?
+        Some(Message::with_remedy(
+            format!("a new pod would be refused: {:.600}", observation.update.refusal.as_ref()?),
+            "correct the spec, or the quota or policy that refuses it",
         ))
     };
     let unusable = observation.update.unusable_secrets.clone();
@@ -35,7 +34,7 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, String,
 }
 
 /// The same for settings that decide whether a pod is admitted and gets a node.
-fn placement(view: &View<'_>, former: &Pods) -> Option<(Reason, String, Vec<Step>)> {
+fn placement(view: &View<'_>, former: &Pods) -> Option<(Reason, Message, Vec<Step>)> {
     let group = &view.observation.group;
     if group.update.is_manual() {
         return None;
@@ -57,19 +56,18 @@ fn placement(view: &View<'_>, former: &Pods) -> Option<(Reason, String, Vec<Step
         match answer(mode) {
             Some(ImageCheck::Works(_) | ImageCheck::Untried(_)) => None,
             Some(ImageCheck::Fails { why, .. }) => {
-                let remedy = "To fix: correct pod or resources in the spec, or add what is \
-                              missing (an autoscaler may); to proceed anyway, set \
-                              spec.update.mode to Manual";
+                let remedy = "correct pod or resources in the spec, or add what is missing (an \
+                              autoscaler may); to proceed anyway, set spec.update.mode to Manual";
                 Some((
                     Reason::UpdateBlocked,
-                    format!("no pod can start with {what}: {why}. {remedy}"),
+                    Message::with_remedy(format!("no pod can start with {what}: {why}"), remedy),
                 ))
             }
             Some(ImageCheck::Runs(why)) if !why.is_empty() => {
-                Some((Reason::Updating, format!("testing {what} first ({why})")))
+                Some((Reason::Updating, format!("testing {what} first ({why})").into()))
             }
             None | Some(ImageCheck::Runs(_)) => {
-                Some((Reason::Updating, format!("testing {what} first")))
+                Some((Reason::Updating, format!("testing {what} first").into()))
             }
         }
     })?;

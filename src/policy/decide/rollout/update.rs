@@ -24,7 +24,7 @@ use crate::{
         twin,
     },
     model::{
-        FailoverMode, ReplicaName,
+        FailoverMode, Message, ReplicaName,
         status::ServerActivity,
         update::UpdateMode,
         version::{major, parts},
@@ -80,7 +80,7 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<UpdateProgress> {
         let behind = is_behind(view, &failed.name);
         if failed.is_current { outdated || behind } else { outdated && behind }
     });
-    let waits = || format!("waiting for condition Ready ({})", plan.reason);
+    let waits = || format!("waiting for condition Ready ({})", plan.reason).into();
     let message =
         Some(plan.message.clone()).filter(|message| !message.is_empty()).unwrap_or_else(waits);
     let failed = known.or(failed);
@@ -90,7 +90,7 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<UpdateProgress> {
         to,
         updated: format!("{}/{all}", view.observation.wanted().filter(is_up_to_date).count()),
         pods,
-        message,
+        message: message.to_string(),
         failed,
     })
 }
@@ -126,18 +126,18 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     let failed =
         view.observation.update.current_failure().filter(|failed| old.contains(&failed.name));
     if let Some(FailedPod { name, why, .. }) = failed {
-        let message = format!(
-            "{name} {why} with the new settings, and was reverted. To fix: correct the spec, or \
-             change spec.update.restart to retry"
+        let message = Message::with_remedy(
+            format!("{name} {why} with the new settings, and was reverted"),
+            "correct the spec, or change spec.update.restart to retry",
         );
         return Continue(Addition::instead(Reason::UpdateStopped, message));
     }
     let what =
         format!("{} of {} pods {}", old.len(), group.replicas.len(), why_outdated(view, &old));
-    let waits = |reason, why: String| Addition::instead(reason, format!("{what}; {why}"));
+    let waits = |reason, why: Message| Addition::instead(reason, why.prefixed(format!("{what}; ")));
     if let Some(upgrade) = &view.observation.upgrade {
         let why = format!("they restart when RollingUpgrade {} has ended", upgrade.name);
-        return Continue(waits(Reason::PodsOutdated, why));
+        return Continue(waits(Reason::PodsOutdated, why.into()));
     }
     if let Some((reason, why, steps)) = precheck::unproven(view, &old) {
         return Continue(Addition { steps, ..waits(reason, why) });
@@ -159,7 +159,7 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
              spec.update.window",
             utc(opens)
         );
-        return Continue(waits(Reason::OutsideWindow, why));
+        return Continue(waits(Reason::OutsideWindow, why.into()));
     }
     if view.is_leaving(next) {
         return Continue(Addition::instead(Reason::Updating, restarts(&old)));
@@ -174,7 +174,7 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
             "{next} {does} next, once the group has been healthy for {} s",
             NEXT_RESTART_DELAY.as_secs()
         );
-        return Continue(waits(Reason::Updating, why));
+        return Continue(waits(Reason::Updating, why.into()));
     }
     if let Some((reason, why)) = keeps_from_restarting(view, next) {
         return Continue(waits(reason, why));
@@ -183,8 +183,8 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
         let supervised = group.update.mode == UpdateMode::Supervised;
         let asks = supervised.then(|| "spec.update.mode is Supervised".into());
         if let Some(why) = conversion(view).or_else(|| unknown_version(view, next)).or(asks) {
-            let how = format!("To continue, with downtime: {}", delete(view, next));
-            return Continue(waits(Reason::AwaitingRestart, format!("{why}. {how}")));
+            let how = format!("accept downtime: {}", delete(view, next));
+            return Continue(waits(Reason::AwaitingRestart, Message::with_remedy(why, how)));
         }
     } else if next == view.record.primary() {
         return hand_over(view, next, waits);
@@ -220,7 +220,7 @@ fn why_outdated(view: &View<'_>, old: &[ReplicaName]) -> &'static str {
 fn by_hand(
     view: &View<'_>,
     next: &ReplicaName,
-    waits: impl Fn(Reason, String) -> Addition,
+    waits: impl Fn(Reason, Message) -> Addition,
 ) -> Addition {
     if let Some(why) = cannot_go_back(view, next) {
         return waits(Reason::UpdateBlocked, why);
@@ -228,13 +228,13 @@ fn by_hand(
     if !is_released(view.observation) {
         return waits(
             Reason::AwaitingRestart,
-            format!("{RELEASE}; then this message says which pod to delete"),
+            format!("{RELEASE}; then this message says which pod to delete").into(),
         );
     }
     let how =
         format!("next: {}, then wait until this message names another pod", delete(view, next));
-    let full = image::lacks_space(view, next).map(|why| format!("; but {why}")).unwrap_or_default();
-    waits(Reason::AwaitingRestart, format!("{how}; {}{full}", meanwhile(view, next)))
+    let message = Message::from(format!("{how}; {}", meanwhile(view, next)));
+    waits(Reason::AwaitingRestart, message.and(image::lacks_space(view, next).unwrap_or_default()))
 }
 
 /// Says what a group with problems, whose pods people restart, lacks before a broken pod can get
@@ -247,10 +247,10 @@ fn left(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding> {
         None if !is_released(view.observation) => RELEASE.into(),
         None => {
             let name = broken?;
-            format!("to give {name} the new settings: {}", delete(view, name))
+            format!("to give {name} the new settings: {}", delete(view, name)).into()
         }
     };
-    Some(Finding::Instead(plan.reason, format!("{}; {next}", plan.message)))
+    Some(Finding::Instead(plan.reason, plan.message.clone().and(next)))
 }
 
 /// Whether nothing is wrong but that a replica gets no data, because it has an older version than
@@ -292,11 +292,11 @@ fn meanwhile(view: &View<'_>, next: &ReplicaName) -> String {
 }
 
 /// Why the next pod cannot restart now.
-fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason, String)> {
+fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason, Message)> {
     if view.is_cordoned(next) {
         let why =
             "is cordoned; the pod restarts when the node is drained, or after kubectl uncordon";
-        return Some((Reason::PodsOutdated, format!("the node of {next} {why}")));
+        return Some((Reason::PodsOutdated, format!("the node of {next} {why}").into()));
     }
     // No update begins that could not end. But a replica that gets no data before its restart waits
     // for no other one.
@@ -307,7 +307,7 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
     };
     let is_full = || {
         let why = old.iter().find_map(|name| image::lacks_space(view, name))?;
-        Some(format!("{why}; to proceed anyway, set spec.update.mode to Manual"))
+        Some(why.with_advice("to proceed anyway, set spec.update.mode to Manual"))
     };
     let twin = || twin::holds_update(view, parts(image::version(view)?)?);
     let blocked = cannot_go_back(view, next)
@@ -319,18 +319,22 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
 }
 
 /// Why a pod cannot get an older major version of SQL Server.
-fn cannot_go_back(view: &View<'_>, next: &ReplicaName) -> Option<String> {
+fn cannot_go_back(view: &View<'_>, next: &ReplicaName) -> Option<Message> {
     let own = &view.facts(next)?.server.version;
     let wanted = image::version(view).filter(|wanted| major(own) > major(wanted))?;
     let meanwhile = would_convert(view, next).then_some(
         "; if it takes over after a failure, it upgrades the databases irreversibly, so drains of \
          the primary's node wait",
     );
-    Some(format!(
-        "{next} runs SQL Server {own}, and {wanted} cannot open its system databases{}. To fix: \
-         return to the newer image, or {} its databases are reseeded",
-        meanwhile.unwrap_or_default(),
-        start_from_scratch(next)
+    Some(Message::with_remedy(
+        format!(
+            "{next} runs SQL Server {own}, and {wanted} cannot open its system databases{}",
+            meanwhile.unwrap_or_default()
+        ),
+        format!(
+            "return to the newer image, or {} its databases are reseeded",
+            start_from_scratch(next)
+        ),
     ))
 }
 
@@ -344,14 +348,18 @@ fn blocks_writes(view: &View<'_>, next: &ReplicaName) -> bool {
     all.contains(&next) && view.primary().is_some_and(|own| all.len() as u32 <= own.commit_quorum)
 }
 
-fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<String> {
+fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<Message> {
     let needed = view.primary().filter(|_| blocks_writes(view, next))?.commit_quorum;
-    Some(format!(
-        "without {next}, {} synchronized secondaries remain, but commits need {needed}. To fix: \
-         temporarily lower spec.requiredSynchronizedSecondariesToCommit, or accept blocked writes: \
-         {}",
-        view.synchronized_secondaries().count() - 1,
-        delete(view, next)
+    Some(Message::with_remedy(
+        format!(
+            "without {next}, {} synchronized secondaries remain, but commits need {needed}",
+            view.synchronized_secondaries().count() - 1
+        ),
+        format!(
+            "temporarily lower spec.requiredSynchronizedSecondariesToCommit, or accept blocked \
+             writes: {}",
+            delete(view, next)
+        ),
     ))
 }
 
@@ -359,7 +367,7 @@ fn keeps_writes_waiting(view: &View<'_>, next: &ReplicaName) -> Option<String> {
 fn hand_over(
     view: &View<'_>,
     primary: &ReplicaName,
-    waits: impl Fn(Reason, String) -> Addition,
+    waits: impl Fn(Reason, Message) -> Addition,
 ) -> ControlFlow<Plan, Addition> {
     let waits = |reason, why| Continue(waits(reason, why));
     let group = &view.observation.group;
@@ -370,14 +378,14 @@ fn hand_over(
             let why = format!("{primary} is primary, and {damaged} has damaged pages");
             let how =
                 format!("kubectl quorate rebuild {} {damaged} -n {}", group.name, group.namespace);
-            return waits(Reason::AwaitingRestart, format!("{why}. To continue: {how}"));
+            return waits(Reason::AwaitingRestart, Message::with_remedy(why, how));
         }
         let why = format!("{primary} is primary, and no synchronized secondary can take over");
         let how = "add a synchronous replica, or accept downtime";
         let converts = converts.map_or_else(String::new, |converts| format!("; {converts}"));
         return waits(
             Reason::AwaitingRestart,
-            format!("{why}. To continue: {how}: {}{converts}", delete(view, primary)),
+            Message::with_remedy(why, format!("{how}: {}{converts}", delete(view, primary))),
         );
     };
     let cause = &view.record.cause;
@@ -395,7 +403,7 @@ fn hand_over(
         let how = format!("apply a Planned Failover; {primary} then restarts");
         return waits(
             Reason::AwaitingFailover,
-            format!("{primary} is primary; {why}. To continue: {how}"),
+            Message::with_remedy(format!("{primary} is primary; {why}"), how),
         );
     }
     let backup = view.facts(primary).and_then(|facts| facts.server.backup_for);
@@ -413,7 +421,10 @@ fn hand_over(
     };
     if let Some(first) = first {
         let now = "to switch over now, apply a Planned Failover";
-        return waits(Reason::PodsOutdated, format!("{primary} switches over when {first}; {now}"));
+        return waits(
+            Reason::PodsOutdated,
+            format!("{primary} switches over when {first}; {now}").into(),
+        );
     }
     if let Some(lacking) = managed::lacking(view, target) {
         let reason = if lacking.reason.severity() == Severity::Note {
@@ -422,12 +433,15 @@ fn hand_over(
             Reason::UpdateBlocked
         };
         let now = "to switch over now, apply a Planned Failover";
-        return waits(reason, format!("the switchover waits for {}; {now}", lacking.in_words()));
+        return waits(
+            reason,
+            lacking.in_words().prefixed("the switchover waits for ").with_advice(now),
+        );
     }
     if let Some(delay) = pause::before_switchover(view, target) {
         let now = "To switch over now, apply a Planned Failover with spec.immediate";
         let why = format!("the switchover waits, because writes would stop for long: {delay}");
-        return waits(Reason::PodsOutdated, format!("{why}. {now}"));
+        return waits(Reason::PodsOutdated, format!("{why}. {now}").into());
     }
     // This comes last: a group that waits for anything else has given its place up.
     if view.observation.update.crowded {
@@ -496,7 +510,7 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
     if old.iter().any(|name| is_behind(view, name) && !waits(name)) {
         // Its pod may need the new settings to work again.
         let (_, why, _) = precheck::unproven(view, old)?;
-        return Some(Finding::Instead(plan.reason, format!("{}; {why}", plan.message)));
+        return Some(Finding::Instead(plan.reason, plan.message.clone().and(why)));
     }
     let failed = failed(view, old);
     if let Some(FailedPod { name, .. }) = failed.first() {
@@ -525,13 +539,15 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
             .iter()
             .map(|pod| format!("{} {} with the new settings", pod.name, pod.why))
             .collect();
-        let message =
-            format!("{}; healthy pods are not restarted. To fix: {remedy}", all.join("; "));
+        let message = Message::with_remedy(
+            format!("{}; healthy pods are not restarted", all.join("; ")),
+            remedy,
+        );
         return Some(Finding::Instead(Reason::UpdateStopped, message));
     }
     if view.observation.update.failed.is_some() {
         return None;
     }
-    let message = format!("a pod is starting with the new settings: {}", plan.message);
+    let message = plan.message.clone().prefixed("a pod is starting with the new settings: ");
     Some(Finding::Instead(Reason::Updating, message))
 }

@@ -15,7 +15,7 @@ use super::{
     timing::{BUSY_POLL_INTERVAL, STEADY_POLL_INTERVAL},
     twin,
 };
-use crate::model::diagnosis::ALSO;
+use crate::model::Message;
 use parts::{PARTS, Runs};
 use std::{
     collections::BTreeMap,
@@ -72,21 +72,17 @@ fn waves(steps: Vec<(Wave, Step)>) -> Vec<Vec<Step>> {
 }
 
 /// The reason and the message of the most severe concern.
-fn condition(mut waits: Vec<(Concern, Reason, String)>) -> (Reason, String) {
+fn condition(mut waits: Vec<(Concern, Reason, Message)>) -> (Reason, Message) {
     let is_joint = |concern| concern == Concern::Copies;
     waits.sort_by_key(|(concern, reason, _)| {
         (*concern, reason.rank().filter(|_| is_joint(*concern)))
     });
     let mut waits = waits.into_iter();
-    let Some((first, reason, mut message)) = waits.next() else {
-        return (Reason::Healthy, String::new());
+    let Some((first, reason, message)) = waits.next() else {
+        return (Reason::Healthy, Message::default());
     };
-    message.extend(
-        waits
-            .filter(|it| is_joint(first) && it.0 == first)
-            .map(|(.., more)| format!("{ALSO}{more}")),
-    );
-    (reason, message)
+    let joint = waits.filter(|(concern, ..)| is_joint(first) && *concern == first);
+    (reason, joint.fold(message, |message, (.., more)| message.and(more)))
 }
 
 fn of_update(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
@@ -99,11 +95,14 @@ fn of_update(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
 }
 
 /// Condition `Imported`. `None`: the spec asks for no import.
-pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, String)> {
+pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, Message)> {
     let view = observation.running_cutover().and_then(|_| View::of(observation));
     backup::imported(
         observation,
-        view.as_ref().and_then(managed::awaited_by_import).map(|it| it.to_string()),
+        view.as_ref()
+            .and_then(managed::awaited_by_import)
+            .map(|it| it.to_string())
+            .map(Message::from),
     )
 }
 
@@ -111,7 +110,7 @@ pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, Str
 /// named beside it.
 fn of_cutover(view: &View<'_>, reason: Reason) -> Addition {
     let Some((own, step)) = cutover::state(view.observation) else { return Addition::default() };
-    let step = managed::awaited_by_import(view).map(|it| format!("{it}; {step}")).unwrap_or(step);
+    let step = managed::awaited_by_import(view).unwrap_or_default().and(step);
     let is_joining = view.observation.running_cutover().is_some_and(|it| !it.unjoined.is_empty());
     Addition::finding(match reason {
         Reason::Healthy | Reason::LoginMissing => Finding::Instead(own, step),

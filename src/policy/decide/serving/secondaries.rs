@@ -8,11 +8,11 @@ use crate::{
         maintain::{connection, databases},
         observation::Replica,
     },
-    model::{DatabaseName, ReplicaName},
+    model::{DatabaseName, Message, ReplicaName},
 };
 
 /// A replica that is not in the configuration has to join first. Another message reports that.
-pub fn problems(view: &View<'_>) -> Vec<(Reason, String)> {
+pub fn problems(view: &View<'_>) -> Vec<(Reason, Message)> {
     let is_member = |name| view.primary().is_some_and(|own| own.members.contains_key(name));
     let is_missed = |name, replica: &Replica| match replica.wanted {
         true => is_member(name),
@@ -28,38 +28,42 @@ pub fn problems(view: &View<'_>) -> Vec<(Reason, String)> {
     let down = down.into_iter().map(|(names, error)| {
         (Reason::ReplicaDown, view.silence_in_words(&names, error.as_deref()))
     });
-    down.chain(problems.into_iter().map(|(_, problem)| problem)).collect()
+    let others = problems.into_iter().map(|(name, (reason, why))| (reason, why.about([name])));
+    down.chain(others).collect()
 }
 
-fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, String)> {
+fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<(Reason, Message)> {
     if let Some(symptom) = health::symptom(view.observation, name) {
-        Some((Reason::ReplicaUnhealthy, symptom.message))
+        Some((Reason::ReplicaUnhealthy, symptom.message.into()))
     } else if let Some(message) = connection::of_secondary(view, name, replica) {
-        Some((Reason::CannotConnect, message))
+        Some((Reason::CannotConnect, message.into()))
     } else if replica.facts().is_none() {
         Some((Reason::ReplicaDown, view.silence_in_words(&[name], view.error_of(name).as_deref())))
     } else if !view.is_following(name) {
-        Some((Reason::Rejoining, not_following(view, name)))
+        Some((Reason::Rejoining, not_following(view, name).into()))
     } else if let Some(upgrade) = view.lent_to(name) {
         Some((
             Reason::Lent,
-            format!("{name} is detached for rehearsal by RollingUpgrade {upgrade}"),
+            format!("{name} is detached for rehearsal by RollingUpgrade {upgrade}").into(),
         ))
     } else if let Some(database) = databases::copied_to(view, name).next() {
-        Some((Reason::Seeding, format!("{database} is being seeded to {name}")))
+        Some((Reason::Seeding, format!("{database} is being seeded to {name}").into()))
     } else if let Some(database) = recovering_copy(view, name) {
-        Some((Reason::NotSynchronizing, format!("{name} waits for the recovery of {database}")))
+        Some((
+            Reason::NotSynchronizing,
+            format!("{name} waits for the recovery of {database}").into(),
+        ))
     } else if let Some(database) = reverting_copy(view, name) {
         let message = format!(
             "{name} undoes changes of {database} that the primary does not have. Let that end; \
              status.progress shows how far it is"
         );
-        Some((Reason::NotSynchronizing, message))
+        Some((Reason::NotSynchronizing, message.into()))
     } else if databases::is_incomplete(view, name) {
         Some((Reason::NotSynchronizing, databases::incomplete_in_words(view, name)))
     } else {
         let message = "has a replaced or restored volume, which the record has not accepted yet";
-        view.has_gone_back(name).then(|| (Reason::Rejoining, format!("{name} {message}")))
+        view.has_gone_back(name).then(|| (Reason::Rejoining, format!("{name} {message}").into()))
     }
 }
 

@@ -1,11 +1,11 @@
 //! The steps that a plan consists of.
 
-mod cutover;
 mod lane;
+mod restored;
 mod title;
 pub mod twin;
 
-pub use cutover::CutoverStep;
+pub use restored::{CANNOT_JOIN, NEEDS_BACKUP, OnRefusal, RestoredStep};
 
 use super::{
     Election, Reason,
@@ -176,7 +176,7 @@ pub enum Step {
     /// `DROP DATABASE` for such a copy, under the same conditions.
     DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
     /// A step that turns a restored copy into a database of a new group.
-    Cutover { replica: ReplicaName, database: DatabaseName, epoch: u64, step: CutoverStep },
+    Cutover { replica: ReplicaName, database: DatabaseName, epoch: u64, step: RestoredStep },
     /// `DROP DATABASE` for what `kubectl quorate import` has left, unless it is still connected.
     DropUnfinishedImport { replica: ReplicaName },
     /// `ALTER LOGIN [sa] DISABLE`, if the operator has logged in as its own administrator.
@@ -289,7 +289,7 @@ impl Step {
     pub fn proof(&self) -> Option<&Proof> {
         match self {
             Self::DropOldCopy { proof, .. } | Self::DropClonedCopy { proof, .. } => Some(proof),
-            Self::Cutover { step: CutoverStep::DropRestored(proof), .. } => Some(proof),
+            Self::Cutover { step, .. } => step.proof(),
             Self::Twin { step, .. } => match &**step {
                 TwinStep::Change { change, .. } => change.proof(),
                 _ => None,

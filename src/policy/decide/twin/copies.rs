@@ -21,7 +21,7 @@ use crate::{
         role,
     },
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupReport, JobOutcome, Restore, RestorePhase, Source},
         backup_spec::JobKind,
         status::ServerActivity,
@@ -152,10 +152,10 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
 }
 
 /// Says that an empty follower has no room for the leader's databases.
-pub fn lack_room(pair: &Pair<'_>) -> Option<String> {
+pub fn lack_room(pair: &Pair<'_>) -> Option<Message> {
     let bytes = pair.twin_is(TwinState::Leading)?.data_bytes?;
     let why = pair.own()?.facts.lacks_room_for(bytes)?;
-    Some(format!("{why}. To fix: raise spec.storage.size"))
+    Some(Message::with_remedy(why, "raise spec.storage.size"))
 }
 
 /// Whether the restore Job has just succeeded, so that the copies probably have the leader's newest

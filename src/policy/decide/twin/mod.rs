@@ -40,7 +40,7 @@ use super::{
 use crate::{
     decide,
     model::{
-        Fence, Role, backup,
+        Fence, Message, Role, backup,
         twin::{LOGIN, TwinRecord, TwinState},
     },
 };
@@ -79,14 +79,14 @@ pub fn takes_backups(observation: &Observation) -> bool {
 
 /// Why the leader must not be updated to this version yet: SQL Server sends no log to a follower
 /// with an older version.
-pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<String> {
+pub fn holds_update(view: &View<'_>, version: [u32; 3]) -> Option<Message> {
     let pair = Pair::of(view).filter(|pair| pair.record.state == TwinState::Leading)?;
     let is_newer = view.primary_version().is_some_and(|own| own < version);
     (is_newer && reading(view.observation)?.row.version < version).then(|| {
         let twin = &pair.record.twin;
-        format!(
-            "follower {twin} runs an older version and would stop receiving log. To fix: update \
-             {twin} first"
+        Message::with_remedy(
+            format!("follower {twin} runs an older version and would stop receiving log"),
+            format!("update {twin} first"),
         )
     })
 }
@@ -128,7 +128,7 @@ pub fn is_linked(observation: &Observation) -> Option<bool> {
 
 /// Why a leader whose instances have all restarted must not promote a replica yet: the twin may
 /// have been forced to lead meanwhile. `None`: a replica may be promoted.
-pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
+pub fn blocks_promotion(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let election = view.record;
     let record = record(observation).filter(|it| {
@@ -149,12 +149,15 @@ pub fn blocks_promotion(view: &View<'_>) -> Option<String> {
     (are_all && reading(observation).is_none()).then(|| {
         let own = &observation.group.name;
         let twin = &record.twin;
-        let why = report::unread(observation).unwrap_or_else(|| format!("contacting {twin}"));
-        format!(
-            "every instance of {own} restarted, and {twin} may now be the leader; {why}; if you \
-             are sure it is not: for {own}, {}",
+        let why =
+            report::unread(observation).unwrap_or_else(|| format!("contacting {twin}").into());
+        why.prefixed(format!(
+            "every instance of {own} restarted, and {twin} may now be the leader; "
+        ))
+        .with_advice(&format!(
+            "if you are sure that {twin} does not lead: for {own}, {}",
             report::force(record)
-        )
+        ))
     })
 }
 

@@ -9,6 +9,7 @@ use crate::{
         role,
     },
     model::{
+        Message,
         managed::{Entries, Entry, ObjectKind},
         name::hash,
     },
@@ -102,25 +103,30 @@ pub(super) fn awaits_certificates(pair: &Pair<'_>) -> bool {
         || members.any(|name| needed(observation).any(|it| !facts.has_key(name, it)))
 }
 
-pub(super) fn missing_certificate(pair: &Pair<'_>) -> Option<String> {
+pub(super) fn missing_certificate(pair: &Pair<'_>) -> Option<Message> {
     let keys = pair.observation.managed.keys(pair.primary())?;
     let thumbprint = needed(pair.observation).find(|it| !keys.has_private_key(it))?;
-    Some(format!(
-        "the databases of {} need certificate {thumbprint:.40}, which {} lacks. To fix: create \
-         its Secret in this cluster, and list it in spec.encryption.certificates",
-        pair.record.twin,
-        pair.primary()
+    Some(Message::with_remedy(
+        format!(
+            "the databases of {} need certificate {thumbprint:.40}, which {} lacks",
+            pair.record.twin,
+            pair.primary()
+        ),
+        "create its Secret in this cluster, and list it in spec.encryption.certificates",
     ))
 }
 
 /// A warning if the twin has a different time zone.
-pub fn other_time_zone(observation: &Observation) -> Option<String> {
+pub fn other_time_zone(observation: &Observation) -> Option<Message> {
     let theirs = pair::reading(observation)?.heartbeat.as_ref()?.time_zone.as_ref()?;
     let own = observation.group.time_zone();
     (*theirs != own).then(|| {
-        format!(
-            "the twin's time zone is {theirs:.60}, and this group's is {own}: GETDATE() and job \
-             schedules shift when the leader changes. To fix: set the same TZ in spec.pod.env"
+        Message::with_remedy(
+            format!(
+                "the twin's time zone is {theirs:.60}, and this group's is {own}: GETDATE() and \
+                 job schedules shift when the leader changes"
+            ),
+            "set the same TZ in spec.pod.env",
         )
     })
 }

@@ -13,7 +13,7 @@ use crate::{
         observation::twin::{Given, Heartbeat, Learned, OwnInstance, Reading},
     },
     model::{
-        DatabaseName, GroupName, Mode, ReplicaName, Role, Slot, backup,
+        DatabaseName, GroupName, Message, Mode, ReplicaName, Role, Slot, backup,
         name::hash,
         twin::{Card, LOGIN, TwinRecord, TwinState, link_number},
     },
@@ -99,59 +99,51 @@ pub fn reading(observation: &Observation) -> Option<&Reading> {
         .filter(|reading| observation.twin.silence.is_none() && reading.age <= MAX_READING_AGE)
 }
 
-/// Why the two groups cannot be twins, with the remedy.
-#[derive(Debug, thiserror::Error)]
-pub enum TwinRefusal<'a> {
-    #[error(
-        "the card in Secret {secret} is also named {own}, but twins need different names. To fix: \
-         put the other group's card there"
-    )]
-    SameName { secret: &'a str, own: &'a GroupName },
-    #[error(
-        "Secret {secret} has the card of {name}, but the twin is {known}. To fix: put the card of \
-         {known} there"
-    )]
-    OtherTwin { secret: &'a str, name: GroupName, known: &'a GroupName },
-    #[error(
-        "spec.twin.firstLeader must be the same on both sides, {own} or {name}. To fix: remove \
-         spec.twin where it is wrong, and add it again"
-    )]
-    FirstLeader { own: &'a GroupName, name: GroupName },
-    #[error(
-        "{name} leads, so Service {own}-rw is closed, and {own} has databases of its own. To fix: \
-         save what was written here, then delete this group and its volumes and reapply it"
-    )]
-    SuccessorHasData { own: &'a GroupName, name: GroupName },
-    #[error(
-        "{own} would follow {name}, and {own} has databases of its own. To fix: remove spec.twin, \
-         or delete this group and its volumes and reapply it"
-    )]
-    FollowerHasData { own: &'a GroupName, name: GroupName },
-}
-
-pub fn refused(observation: &Observation) -> Option<TwinRefusal<'_>> {
+/// Why the two groups cannot be twins.
+pub fn refused(observation: &Observation) -> Option<Message> {
     let spec = observation.twin_spec()?;
     let card = card(observation)?;
     let own = &observation.group.name;
     let name = card.name;
     let secret = &spec.card;
     if name == *own {
-        return Some(TwinRefusal::SameName { secret, own });
+        return Some(Message::with_remedy(
+            format!(
+                "the card in Secret {secret} is also named {own}, but twins need different names"
+            ),
+            "put the other group's card there",
+        ));
     }
     if let Some(record) = record(observation).filter(|record| record.state != TwinState::Alone) {
         let known = &record.twin;
-        return (*known != name).then_some(TwinRefusal::OtherTwin { secret, name, known });
+        return (*known != name).then(|| {
+            Message::with_remedy(
+                format!("Secret {secret} has the card of {name}, but the twin is {known}"),
+                format!("put the card of {known} there"),
+            )
+        });
     }
     let first = spec.first_leader == *own;
     let row = reading(observation).map(|reading| &reading.row);
     if !first && spec.first_leader != name || row.is_some_and(|row| row.first == first) {
-        return Some(TwinRefusal::FirstLeader { own, name });
+        return Some(Message::with_remedy(
+            format!("spec.twin.firstLeader must be the same on both sides, {own} or {name}"),
+            "remove spec.twin where it is wrong, and add it again",
+        ));
     }
     let follows = row.is_some_and(|row| row.record.is_some()) || !first;
     let has_data = record(observation).is_none() && follows && observation.has_had_databases();
     has_data.then(|| match is_successor(observation) {
-        true => TwinRefusal::SuccessorHasData { own, name },
-        false => TwinRefusal::FollowerHasData { own, name },
+        true => Message::with_remedy(
+            format!(
+                "{name} leads, so Service {own}-rw is closed, and {own} has databases of its own"
+            ),
+            "save what was written here, then delete this group and its volumes and reapply it",
+        ),
+        false => Message::with_remedy(
+            format!("{own} would follow {name}, and {own} has databases of its own"),
+            "remove spec.twin, or delete this group and its volumes and reapply it",
+        ),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::{
         twin,
     },
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         log_space::MAX_LOG_SPACE_PERCENT,
         twin::{CommitMode, TwinRecord, TwinState},
     },
@@ -36,7 +36,7 @@ pub struct TwinReport {
     /// Condition `TwinFollows`. `None`: unknown.
     pub follows: Option<bool>,
     pub reason: Reason,
-    pub message: String,
+    pub message: Message,
     /// The lines of `status.twin.evidence`: which commits a forced change of leader would lose.
     pub evidence: Vec<String>,
     /// The follower's lag in seconds, by database.
@@ -81,9 +81,9 @@ pub fn report(observation: &Observation) -> Option<TwinReport> {
     })
 }
 
-fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, String) {
+fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Message) {
     if let Some(why) = pair::refused(observation) {
-        return (Reason::Refused, why.to_string());
+        return (Reason::Refused, why.to_string().into());
     }
     let Some(pair) = pair.filter(|pair| pair.has_twin()) else { return unpaired(observation) };
     let own = &observation.group.name;
@@ -96,35 +96,40 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Strin
     if record.state.is_changing() && why_kept(pair).is_none()
         || pair.twin_heartbeat().is_some_and(|(theirs, _)| theirs.state.is_changing())
     {
-        return (Reason::ChangingLeader, format!("leadership is moving between {own} and {twin}"));
+        return (
+            Reason::ChangingLeader,
+            format!("leadership is moving between {own} and {twin}").into(),
+        );
     }
     if pair.own().is_none() {
-        return (Reason::NoPrimary, format!("{own} has no reachable primary"));
+        return (Reason::NoPrimary, format!("{own} has no reachable primary").into());
     }
     if let Some(why) = super::objects::missing_certificate(pair).or_else(|| copies::lack_room(pair))
     {
         return (Reason::Refused, why);
     }
     if let Some(why) = why_kept(pair) {
-        let message = format!(
-            "{why}; {own} keeps its copies and is not replicating. To fix: stop {twin} and for \
-             this group {}; or discard the copies with a Failover here of mode Forced, leader \
-             {twin}, expectedEra {} and resumeDatabases true",
-            force(record),
-            record.era
+        let message = Message::with_remedy(
+            format!("{why}; {own} keeps its copies and is not replicating"),
+            format!(
+                "stop {twin} and for this group {}; or discard the copies with a Failover here of \
+                 mode Forced, leader {twin}, expectedEra {} and resumeDatabases true",
+                force(record),
+                record.era
+            ),
         );
         return (Reason::FollowerAhead, message);
     }
     match theirs.map(|theirs| (record.state.leads(), theirs.state)) {
         Some((true, TwinState::Superseded)) => (
             Reason::Superseded,
-            format!("{twin} is back with commits that {own} lacks; see its condition Ready"),
+            format!("{twin} is back with commits that {own} lacks; see its condition Ready").into(),
         ),
         Some((false, state)) if !state.leads() => (
             Reason::NoLeader,
-            format!(
-                "neither {own} nor {twin} leads. To fix: for the group with the data, {}",
-                force(record)
+            Message::with_remedy(
+                format!("neither {own} nor {twin} leads"),
+                format!("for the group with the data, {}", force(record)),
             ),
         ),
         _ if pair.is_connected() => connected(pair),
@@ -142,29 +147,35 @@ pub fn force(record: &TwinRecord) -> String {
 }
 
 /// Reason and message of `TwinFollows` while the groups are not paired yet.
-fn unpaired(observation: &Observation) -> (Reason, String) {
+fn unpaired(observation: &Observation) -> (Reason, Message) {
     let facts = &observation.twin;
     let own = &observation.group.name;
     let secret = observation.twin_spec().map(|spec| spec.card.as_str()).unwrap_or_default();
-    let remedy = "To fix: run kubectl quorate card for the other group and apply the output here";
+    let remedy = "run kubectl quorate card for the other group and apply the output here";
     match (&facts.given, twin::card(observation)) {
-        (Given::Wrong(why), None) => (Reason::AwaitingCard, format!("{why}. {remedy}")),
-        (_, None) => (Reason::AwaitingCard, format!("Secret {secret} does not exist. {remedy}")),
+        (Given::Wrong(why), None) => (Reason::AwaitingCard, Message::with_remedy(why, remedy)),
+        (_, None) => (
+            Reason::AwaitingCard,
+            Message::with_remedy(format!("Secret {secret} does not exist"), remedy),
+        ),
         _ if facts.own.is_none() => (
             Reason::AwaitingCard,
-            format!(
-                "{own} has no card of its own yet. To fix: if this persists, check why Service \
-                 {own}-twin has no address, or set spec.twin.address"
+            Message::with_remedy(
+                format!("{own} has no card of its own yet"),
+                format!(
+                    "if this persists, check why Service {own}-twin has no address, or set \
+                     spec.twin.address"
+                ),
             ),
         ),
         (_, Some(card)) => match (unread(observation), &observation.upgrade) {
             (Some(why), _) => (Reason::TwinUnread, why),
             (None, Some(upgrade)) => (
                 Reason::Linking,
-                format!("waiting for RollingUpgrade {} to release the group", upgrade.name),
+                format!("waiting for RollingUpgrade {} to release the group", upgrade.name).into(),
             ),
             (None, None) => {
-                (Reason::Linking, format!("waiting for {} to contact {own}", card.name))
+                (Reason::Linking, format!("waiting for {} to contact {own}", card.name).into())
             }
         },
     }
@@ -172,37 +183,41 @@ fn unpaired(observation: &Observation) -> (Reason, String) {
 
 /// A message that says why the operator cannot query the twin's state, and how to fix that. `None`:
 /// no such problem is known.
-pub fn unread(observation: &Observation) -> Option<String> {
+pub fn unread(observation: &Observation) -> Option<Message> {
     let Some(card) = twin::card(observation) else {
-        return Some("the twin's card is missing. To fix: reapply it".into());
+        return Some(Message::with_remedy("the twin's card is missing", "reapply it"));
     };
     let own = &observation.group.name;
     let name = &card.name;
     if twin::reading(observation).is_some_and(|reading| reading.unreadable) {
-        return Some(format!(
-            "the state reported by {name} is too long or partly unknown to this version. To fix: \
-             run the same version of Quorate in both clusters"
+        return Some(Message::with_remedy(
+            format!("the state reported by {name} is too long or partly unknown to this version"),
+            "run the same version of Quorate in both clusters",
         ));
     }
     let silence = observation.twin.silence.as_ref()?;
-    Some(format!(
-        "{name} cannot be queried at {}, port 1433, since {}: {}. To fix: check that it is \
-         running, the port is open, and each cluster has the other group's current card (kubectl \
-         quorate card {own})",
-        card.address,
-        utc(silence.since),
-        silence.why
+    Some(Message::with_remedy(
+        format!(
+            "{name} cannot be queried at {}, port 1433, since {}: {}",
+            card.address,
+            utc(silence.since),
+            silence.why
+        ),
+        format!(
+            "check that it is running, the port is open, and each cluster has the other group's \
+             current card (kubectl quorate card {own})"
+        ),
     ))
 }
 
-fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
+fn unconnected(pair: &Pair<'_>) -> (Reason, Message) {
     let observation = pair.observation;
     let record = pair.record;
     let twin = &record.twin;
     if pair.link().is_none() && versions_differ(pair) {
-        let message = format!(
-            "{twin} runs another major version of SQL Server. To fix: give both groups the same \
-             image"
+        let message = Message::with_remedy(
+            format!("{twin} runs another major version of SQL Server"),
+            "give both groups the same image",
         );
         return (Reason::Refused, message);
     }
@@ -210,7 +225,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         && pair.twin_heartbeat().is_some()
         && copies::to_restore(observation).flatten().is_some()
     {
-        return (Reason::Copying, format!("restoring copies from the backups of {twin}"));
+        return (Reason::Copying, format!("restoring copies from the backups of {twin}").into());
     }
     let has_not_joined = pair
         .twin_is(TwinState::Following)
@@ -221,7 +236,8 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
             format!(
                 "waiting for {twin} to join the distributed AG; if this persists, see its \
                  condition Ready"
-            ),
+            )
+            .into(),
         );
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
@@ -230,7 +246,7 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
              {MAX_LOG_SPACE_PERCENT} % of the room for the log; once a log backup has freed that \
              and {twin} is reachable, it is reseeded, or with spec.restoreFrom restores log backups"
         );
-        return (Reason::LogHeldBack, message);
+        return (Reason::LogHeldBack, message.into());
     }
     let since = observation.twin.unlinked_since.unwrap_or(observation.at / 1_000);
     let is_pairing = pair.link().is_none()
@@ -240,14 +256,17 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
         || pair.twin_heartbeat().is_some()
             && (pair.link().is_none() || observation.since(since) < LINK_CONNECT_TIMEOUT)
     {
-        return (Reason::Linking, format!("waiting for the distributed AG with {twin}"));
+        return (Reason::Linking, format!("waiting for the distributed AG with {twin}").into());
     }
     let why = match unread(observation) {
         Some(why) => why,
         None if pair.twin_heartbeat().is_some() => {
-            "the twin is up. To fix: open port 5022 in both directions".into()
+            Message::with_remedy("the twin is up", "open port 5022 in both directions")
         }
-        None => format!("{twin} has no primary or no operator. To fix: see its condition Ready"),
+        None => Message::with_remedy(
+            format!("{twin} has no primary or no operator"),
+            "see its condition Ready",
+        ),
     };
     let lost = match (record.state.leads(), pair.superseded_by()) {
         (true, _) => String::new(),
@@ -264,18 +283,17 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, String) {
             )
         }
     };
-    (
-        Reason::TwinSilent,
-        format!("replication with {twin} is disconnected since {}; {why}{lost}", utc(since)),
-    )
+    let since = utc(since);
+    let cause = format!("replication with {twin} is disconnected since {since}; {}", why.cause());
+    (Reason::TwinSilent, Message::new(cause, why.remedy().map(|remedy| format!("{remedy}{lost}"))))
 }
 
-fn connected(pair: &Pair<'_>) -> (Reason, String) {
+fn connected(pair: &Pair<'_>) -> (Reason, Message) {
     let own = pair.name();
     let twin = &pair.record.twin;
     let (leader, follower) = if pair.leads() { (own, twin) } else { (twin, own) };
     if let Some(why) = copies::stuck_message(pair) {
-        return (Reason::Suspended, why);
+        return (Reason::Suspended, why.into());
     }
     let mut names: Vec<_> = pair.databases().collect();
     if !pair.leads()
@@ -292,7 +310,7 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
             Some(copy) if copy.suspended => {
                 return (
                     Reason::Suspended,
-                    format!("data movement of {name} to {follower} is suspended"),
+                    format!("data movement of {name} to {follower} is suspended").into(),
                 );
             }
             Some(copy) if copy.follows() => {}
@@ -302,7 +320,7 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
                         true => own.facts.seeding_failure(link, follower),
                         false => own.facts.failed_arrival(link, name, follower),
                     });
-                let copying = (Reason::Copying, format!("copying {name} to {follower}"));
+                let copying = (Reason::Copying, format!("copying {name} to {follower}").into());
                 return failure.map_or(copying, |why| (Reason::SeedingFailed, why));
             }
         }
@@ -312,7 +330,8 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
     {
         return (
             Reason::TwinLags,
-            format!("{name} on {follower} is more than {LAG_WARNING_THRESHOLD} s behind {leader}"),
+            format!("{name} on {follower} is more than {LAG_WARNING_THRESHOLD} s behind {leader}")
+                .into(),
         );
     }
     let wants =
@@ -321,25 +340,29 @@ fn connected(pair: &Pair<'_>) -> (Reason, String) {
         return match eras::can_require(pair) {
             true => (
                 Reason::Linking,
-                format!("commit Required applies once {follower} is synchronized"),
+                format!("commit Required applies once {follower} is synchronized").into(),
             ),
             false => (
                 Reason::Refused,
-                "commit Required needs SQL Server 2022 or later. To fix: change spec.twin.commit"
-                    .into(),
+                Message::with_remedy(
+                    "commit Required needs SQL Server 2022 or later",
+                    "change spec.twin.commit",
+                ),
             ),
         };
     }
     match unread(pair.observation) {
-        Some(why) => (Reason::TwinUnread, format!("{follower} follows {leader}, but {why}")),
+        Some(why) => {
+            (Reason::TwinUnread, why.prefixed(format!("{follower} follows {leader}, but ")))
+        }
         None => (
             Reason::Synchronizing,
-            format!("{follower} follows {leader} in era {}", pair.record.era),
+            format!("{follower} follows {leader} in era {}", pair.record.era).into(),
         ),
     }
 }
 
-fn superseded(pair: &Pair<'_>) -> String {
+fn superseded(pair: &Pair<'_>) -> Message {
     let own = pair.name();
     let TwinRecord { twin, era, led, .. } = pair.record;
     let what = format!("era {era} belongs to {twin}, and {own} rejects writes");
@@ -347,35 +370,44 @@ fn superseded(pair: &Pair<'_>) -> String {
         return format!(
             "{what}; waiting to see {twin} lead; to lead here instead: {}",
             force(pair.record)
-        );
+        )
+        .into();
     };
     let discards = pair.record.discards();
     if names.is_empty() && pair.record.change.is_none() {
-        return format!(
-            "{what}; {twin} reports having every commit. To fix: if you made it the leader, apply \
-             a Failover here of mode Forced, leader {twin} and expectedEra {led}"
+        return Message::with_remedy(
+            format!("{what}; {twin} reports having every commit"),
+            format!(
+                "if you made it the leader, apply a Failover here of mode Forced, leader {twin} \
+                 and expectedEra {led}"
+            ),
         );
     }
     if discards && !names.is_empty() && eras::awaits_backup(pair) {
         return format!(
             "{what}; it follows once its next log backup saves its unreplicated commits"
-        );
+        )
+        .into();
     }
     if names.is_empty() || discards {
-        return format!("{what}; it is about to follow");
+        return format!("{what}; it is about to follow").into();
     }
     let names: Vec<_> = names.into_iter().map(DatabaseName::as_str).collect();
-    format!(
-        "{what}; {} may have commits that {twin} lacks, readable through Service {own}-ro. To \
-         fix: save what you need, then discard them with a Failover here of mode Forced, leader \
-         {twin}, expectedEra {led} and resumeDatabases true",
-        names.join(", ")
+    Message::with_remedy(
+        format!(
+            "{what}; {} may have commits that {twin} lacks, readable through Service {own}-ro",
+            names.join(", ")
+        ),
+        format!(
+            "save what you need, then discard them with a Failover here of mode Forced, leader \
+             {twin}, expectedEra {led} and resumeDatabases true"
+        ),
     )
 }
 
 /// The reason and message that the twin contributes to condition `Ready`. `None`: the twin does not
 /// affect `Ready`, as is usual for a leader.
-pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
+pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, Message)> {
     let observation = view.observation;
     let pair = Pair::of(view);
     if !twin::is_involved(observation) {
@@ -405,7 +437,7 @@ pub fn readiness(view: &View<'_>) -> Option<(decide::Reason, String)> {
 
 /// Reason and message of `Ready` if `spec.twin` was removed while the group still follows its twin,
 /// or requires the twin for commits.
-fn without_twin_spec(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
+fn without_twin_spec(pair: &Pair<'_>) -> Option<(decide::Reason, Message)> {
     let own = pair.name();
     let record = pair.record;
     let twin = &record.twin;
@@ -414,33 +446,38 @@ fn without_twin_spec(pair: &Pair<'_>) -> Option<(decide::Reason, String)> {
     } else {
         format!("remove it from {twin} too, then ")
     };
-    let remedy = format!(
-        "To fix: put it back, or, for {own} to accept writes alone, {first}{}",
-        force(record)
-    );
+    let remedy =
+        format!("put it back, or, for {own} to accept writes alone, {first}{}", force(record));
     if record.state == TwinState::Following {
-        let message = format!("spec.twin was removed, but {own} still follows {twin}. {remedy}");
+        let message = Message::with_remedy(
+            format!("spec.twin was removed, but {own} still follows {twin}"),
+            remedy,
+        );
         return Some((decide::Reason::StillFollowing, message));
     }
-    let message =
-        format!("spec.twin was removed while commits need {twin}, which is unavailable. {remedy}");
+    let message = Message::with_remedy(
+        format!("spec.twin was removed while commits need {twin}, which is unavailable"),
+        remedy,
+    );
     record.required.then_some((decide::Reason::TwinRefused, message))
 }
 
 /// Status, reason and message of condition `Available` for a group whose primary serves. `None`:
 /// the twin does not affect the condition.
-pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
+pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, Message)> {
     let own = &view.observation.group.name;
     let pair = Pair::of(view);
     if twin::takes_writes(view.observation) {
         let pair = pair.filter(|pair| {
             pair.record.required && pair.own().is_some() && !pair.is_synchronized()
         })?;
-        let message = format!(
-            "every commit needs {} (spec.twin.commit), which is not synchronized: clients wait, \
-             or get error 988. To fix: bring it back, or, for {own} to accept writes alone, {}",
-            pair.record.twin,
-            force(pair.record)
+        let message = Message::with_remedy(
+            format!(
+                "every commit needs {} (spec.twin.commit), which is not synchronized: clients \
+                 wait, or get error 988",
+                pair.record.twin
+            ),
+            format!("bring it back, or, for {own} to accept writes alone, {}", force(pair.record)),
         );
         return Some((false, decide::Reason::CommitQuorumLost, message));
     }
@@ -452,7 +489,7 @@ pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, String)> {
         return Some((
             true,
             decide::Reason::Following,
-            format!("the copies on {own} are readable"),
+            format!("the copies on {own} are readable").into(),
         ));
     }
     // A follower without databases is available if its leader has no database either.

@@ -111,7 +111,7 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         return view.wait(Reason::Synchronizing, waits);
     }
     if let Some(waits) = stage_fence::lacks(view, StageState::Closed) {
-        return view.wait(Reason::Synchronizing, waits);
+        return view.wait(Reason::Synchronizing, waits.to_string());
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
     let record = Record {

@@ -1,11 +1,12 @@
 //! How any step gives an attempt up. `rollback.rs` does the rest.
 
 use super::{Action, Failure, Plan, Reason, Record, UpgradeStep, view::UpgradeView};
-use crate::model::{FenceState, Slot};
+use crate::model::{FenceState, Message, Slot};
 
 /// Records why, then opens production at once, unless the stage has to be closed first.
-pub fn give_up(view: &UpgradeView<'_>, reason: Reason, message: String) -> Plan {
-    let record = failed(view, UpgradeStep::RollingBack, reason, &message);
+pub fn give_up(view: &UpgradeView<'_>, reason: Reason, message: impl Into<Message>) -> Plan {
+    let message = message.into();
+    let record = failed(view, UpgradeStep::RollingBack, reason, &message.to_string());
     Plan::write(record, reason, message)
         .announce()
         .wave(lift_fence(view).filter(|_| !view.record.has_opened_stage()))

@@ -103,7 +103,7 @@ pub fn decide(observation: &UpgradeObservation) -> Plan {
     if plan.reason == Reason::Unreachable
         && let Some(silent) = list(silent)
     {
-        plan.message = format!("{}; no answer from {silent}", plan.message);
+        plan.message = plan.message.map_cause(|cause| format!("{cause}; no answer from {silent}"));
     }
     plan
 }

@@ -6,7 +6,7 @@ use crate::{
         lane::{Needs, PlanStep},
         plan,
     },
-    model::{ActiveUpgrade, ReplicaName, Slot, transfer::Transfer, upgrade::ScriptOrder},
+    model::{ActiveUpgrade, Message, ReplicaName, Slot, transfer::Transfer, upgrade::ScriptOrder},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ pub type Plan = plan::Plan<Action, Reason>;
 
 impl Plan {
     /// A plan that writes another record. The next pass follows at once.
-    pub fn write(record: Record, reason: Reason, message: impl Into<String>) -> Self {
+    pub fn write(record: Record, reason: Reason, message: impl Into<Message>) -> Self {
         Self::new(reason, message).record(record).recheck_now()
     }
 
@@ -28,7 +28,7 @@ impl Plan {
     /// Adds a wave that publishes the plan's reason and message as an event.
     #[must_use]
     pub fn announce(self) -> Self {
-        let event = Action::EmitEvent(self.reason, self.message.clone());
+        let event = Action::EmitEvent(self.reason, self.message.to_string());
         self.wave([event])
     }
 

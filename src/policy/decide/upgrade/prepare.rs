@@ -18,7 +18,7 @@ use crate::{
         pause,
     },
     model::{
-        FenceState, Slot, log_space::MAX_LOG_SPACE_PERCENT, pause::PauseDelay,
+        FenceState, Message, Slot, log_space::MAX_LOG_SPACE_PERCENT, pause::PauseDelay,
         stage_fence::StageState, upgrade::Approval,
     },
 };
@@ -112,7 +112,7 @@ pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
 fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
     let observation = view.observation;
     if let Some(taken) = traffic::taken(observation) {
-        return Some(view.wait(Reason::NameTaken, taken));
+        return Some(view.wait(Reason::NameTaken, taken.to_string()));
     }
     if let Some(message) = traffic::unselected(observation) {
         return Some(view.wait(Reason::EndpointsMissing, message));
@@ -155,10 +155,12 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     }
     let deadline = view.observation.desired.start_deadline;
     if let Some(deadline) = deadline.filter(|second| *second <= view.observation.at / 1_000) {
-        let message = format!(
-            "the upgrade did not start by {}, and production serves as before. To fix: set a later \
-             spec.readOnly.startDeadline, or remove it",
-            utc(deadline)
+        let message = Message::with_remedy(
+            format!(
+                "the upgrade did not start by {}, and production serves as before",
+                utc(deadline)
+            ),
+            "set a later spec.readOnly.startDeadline, or remove it",
         );
         return view.wait(Reason::StartDeadlinePassed, message).wave(started);
     }
@@ -193,7 +195,7 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     }
     if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
         return view
-            .wait(Reason::Starting, why)
+            .wait(Reason::Starting, why.to_string())
             .wave(stage_fence::claim(view, Some(StageState::Closed)))
             .recheck(READ_ONLY_POLL_INTERVAL);
     }
@@ -241,9 +243,9 @@ pub fn unready(group: &Participant) -> Option<String> {
 }
 
 /// Says what would prolong the read-only time, or make a step fail during it.
-fn late(view: &UpgradeView<'_>) -> Option<String> {
+fn late(view: &UpgradeView<'_>) -> Option<Message> {
     if let Some(why) = unready(view.production).or_else(|| unready(view.stage)) {
-        return Some(why);
+        return Some(why.into());
     }
     // A fence of format 1 lists other logins. It gets the present ones when it closes.
     if view.claimed_fence().is_none_or(|fence| fence.state != FenceState::Prepared) {
@@ -257,13 +259,16 @@ fn late(view: &UpgradeView<'_>) -> Option<String> {
         );
     }
     let lag = transport::of(view.record).lag(view);
-    let lag = lag.or_else(|| traffic::certificate(view.observation));
-    let lag = lag.or_else(|| traffic::switch_problem(view.observation));
-    if let Some(what) = lag.or_else(|| twins::late(view)).or_else(|| logins::differ(view)) {
+    let lag = lag.or_else(|| traffic::certificate(view.observation).map(Message::from));
+    let lag = lag.or_else(|| traffic::switch_problem(view.observation).map(Message::from));
+    if let Some(what) = lag
+        .or_else(|| twins::late(view).map(Message::from))
+        .or_else(|| logins::differ(view).map(Message::from))
+    {
         return Some(what);
     }
     let delay = pause_delay(view).filter(|_| !view.observation.desired.is_immediate)?;
-    Some(delay.to_string())
+    Some(delay.to_string().into())
 }
 
 /// The links are the one to the stage, and those to the twins of both groups.

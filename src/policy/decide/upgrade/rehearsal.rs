@@ -3,7 +3,7 @@
 
 use super::{Inputs, Reason};
 use crate::model::{
-    ReplicaName,
+    Message, ReplicaName,
     name::hash,
     upgrade::{DesiredUpgrade, RehearsalMode, Script},
 };
@@ -240,7 +240,7 @@ impl Measured {
     }
 
     /// Says which limit the real run would exceed, with the remedy.
-    fn too_long(&self, desired: &DesiredUpgrade) -> Option<String> {
+    fn too_long(&self, desired: &DesiredUpgrade) -> Option<Message> {
         let script = self.script_seconds();
         let timeout = desired.script_time.as_secs() as i64;
         let recovery = self.recovery.map(|it| format!(", and recovery {} s", seconds(it, 1_000)));
@@ -275,18 +275,18 @@ impl Measured {
                 .map_or("speed it up".into(), |file| format!("speed up its slowest file {file}"))
         };
         Some(match desired.script {
-            Script::Nothing => format!("{what}. To fix: raise spec.{limit}"),
-            _ => format!("{what}. To fix: {faster}, or raise spec.{limit}"),
+            Script::Nothing => Message::with_remedy(what, format!("raise spec.{limit}")),
+            _ => Message::with_remedy(what, format!("{faster}, or raise spec.{limit}")),
         })
     }
 }
 
 /// The message about a rehearsal that failed with this error.
-pub fn failed(why: &str) -> String {
-    format!(
-        "{}; production was not touched. To fix: correct the script or spec.verify to rehearse \
-         again; to rerun it unchanged, change spec.retry",
-        why.trim_end_matches('.')
+pub fn failed(why: &str) -> Message {
+    Message::with_remedy(
+        format!("{}; production was not touched", why.trim_end_matches('.')),
+        "correct the script or spec.verify to rehearse again; to rerun it unchanged, change \
+         spec.retry",
     )
 }
 
@@ -296,7 +296,7 @@ pub enum RehearsalNeed {
     GoOn,
     Rehearse,
     /// Wait for a person.
-    Wait(Reason, String),
+    Wait(Reason, Message),
 }
 
 impl RehearsalNeed {
@@ -311,19 +311,16 @@ impl RehearsalNeed {
             (Some(RehearsalPhase::Over(RehearsalOutcome::Passed(measured))), mode) => {
                 match measured.too_long(desired) {
                     Some(message) => {
-                        let old = if counts {
-                            ""
-                        } else {
-                            "; this result is outdated: set spec.rehearsal for a new one"
-                        };
-                        Self::Wait(Reason::WindowTooLong, message + old)
+                        let renew = "this result is outdated: set spec.rehearsal for a new one";
+                        let message = if counts { message } else { message.with_advice(renew) };
+                        Self::Wait(Reason::WindowTooLong, message)
                     }
                     None if mode == Some(RehearsalMode::Only) => {
                         let message = format!(
                             "{}; to start the upgrade, remove spec.rehearsal",
                             measured.in_words(desired)
                         );
-                        Self::Wait(Reason::Rehearsed, message)
+                        Self::Wait(Reason::Rehearsed, message.into())
                     }
                     None => Self::GoOn,
                 }

@@ -16,6 +16,7 @@ use super::{
     view::{NEW_STEP_POLL_INTERVAL, UpgradeView, at, quick_pause},
 };
 use crate::model::{
+    Message,
     stage_fence::StageState,
     upgrade::{self, ScriptOrder},
 };
@@ -77,9 +78,11 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
     let stage = view.stage;
     let inputs = &view.record.inputs;
     let waits =
-        |why: String| view.wait(Reason::Rehearsing, format!("the rehearsal has not begun: {why}"));
+        |why: Message| view.wait(Reason::Rehearsing, why.prefixed("the rehearsal has not begun: "));
     if !stage.ready {
-        return waits(format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message));
+        return waits(
+            format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message).into(),
+        );
     }
     let transport = transport::of(view.record);
     if let Some(why) = transport.lag(view) {
@@ -126,23 +129,23 @@ impl RehearsalRun<'_> {
         format!("{}/rehearsal", self.view.token())
     }
 
-    fn to(&self, phase: RehearsalPhase, message: &str) -> Plan {
+    fn to(&self, phase: RehearsalPhase, message: impl Into<Message>) -> Plan {
         self.write(Rehearsal { phase, ping: None, ..self.rehearsal.clone() }, message)
     }
 
-    fn write(&self, rehearsal: Rehearsal, message: &str) -> Plan {
+    fn write(&self, rehearsal: Rehearsal, message: impl Into<Message>) -> Plan {
         let record = Record { rehearsal: Some(rehearsal), ..self.view.record.clone() };
         Plan::write(record, Reason::Rehearsing, message)
     }
 
-    fn wait(&self, message: impl ToString) -> Plan {
+    fn wait(&self, message: impl Into<Message>) -> Plan {
         self.view.wait(Reason::Rehearsing, message)
     }
 
     fn fail(&self, why: &str) -> Plan {
         let plan = self.to(
             RehearsalPhase::Returning(RehearsalOutcome::Failed(why.into())),
-            &rehearsal::failed(why),
+            rehearsal::failed(why),
         );
         Plan { reason: Reason::RehearsalFailed, ..plan }
     }
@@ -151,7 +154,11 @@ impl RehearsalRun<'_> {
     fn unless_late(&self, since: i64, waits: Plan) -> Plan {
         let limit = self.view.observation.desired.read_only_limit();
         let is_late = self.view.observation.at.saturating_sub(since) > limit * 1_000;
-        if is_late { self.fail(&format!("after {limit} s: {}", waits.message)) } else { waits }
+        if is_late {
+            self.fail(&format!("after {limit} s: {}", waits.message.cause()))
+        } else {
+            waits
+        }
     }
 
     /// Whether its result would not count, or its replica has lost its volume or changed its role.
@@ -185,7 +192,7 @@ impl RehearsalRun<'_> {
                 .recheck(NEW_STEP_POLL_INTERVAL);
         }
         if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
-            return self.wait(why).recheck(quick_pause(view.observation));
+            return self.wait(why.to_string()).recheck(quick_pause(view.observation));
         }
         if self.rehearsal.fence.is_none() {
             let fence = Some(view.observation.at.saturating_sub(self.rehearsal.at).max(0));
@@ -255,7 +262,10 @@ impl RehearsalRun<'_> {
                 "the script is running on {lent}; the log of its Job shows progress"
             )),
             ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
-                self.wait(format!("the script pod is not running: {why}. To fix: correct that"))
+                self.wait(Message::with_remedy(
+                    format!("the script pod is not running: {why}"),
+                    "correct that",
+                ))
             }
             ScriptJobState::Failed(words) => {
                 self.fail(&script::with_lost_user(view, self.facts, words))
@@ -306,7 +316,7 @@ impl RehearsalRun<'_> {
         let with_outcome = |plan: Plan| match outcome {
             // People can begin to correct the script at once.
             RehearsalOutcome::Failed(why) => {
-                let message = format!("{}; meanwhile {}", rehearsal::failed(why), plan.message);
+                let message = rehearsal::failed(why).and(plan.message);
                 Plan { reason: Reason::RehearsalFailed, message, ..plan }
             }
             RehearsalOutcome::Passed(_) | RehearsalOutcome::Abandoned => plan,
@@ -317,8 +327,8 @@ impl RehearsalRun<'_> {
         let release = view.claim_stage(None);
         let behind = self.transport.lag(view);
         if release.is_some() || behind.is_some() {
-            let what = behind.unwrap_or_else(|| format!("reattaching {lent}"));
-            let usual = || self.wait(format!("resynchronizing the stage: {what}"));
+            let what = behind.unwrap_or_else(|| format!("reattaching {lent}").into());
+            let usual = || self.wait(what.clone().prefixed("resynchronizing the stage: "));
             return with_outcome(self.transport.failure(view).unwrap_or_else(usual).wave(release));
         }
         // The seeding of the stage's twin gives the rate to the other region.

@@ -2,6 +2,7 @@
 //! because the old version may have become the only copy.
 
 use super::{Plan, Reason, Record, UpgradeObservation, UpgradeStep, discard, traffic};
+use crate::model::Message;
 
 /// The reason of `SafeToRetire` while nothing is against it but data that only the old version has,
 /// or may have. A person may give that data up.
@@ -25,11 +26,16 @@ pub fn if_lost(observation: &UpgradeObservation, record: &Record) -> Option<Plan
         }
         _ => return None,
     };
-    let message = format!(
-        "users were switched to AvailabilityGroup {new}, which {what}; keep {old}, which may have \
-         the only copy. To fix: apply {new} again, so that it finds its volumes or backups; or go \
-         back with spec.abort and spec.discardStageWrites, without the writes since the switch{}",
-        discard::hint(observation)
+    let message = Message::with_remedy(
+        format!(
+            "users were switched to AvailabilityGroup {new}, which {what}; keep {old}, which may \
+             have the only copy"
+        ),
+        format!(
+            "apply {new} again, so that it finds its volumes or backups; or go back with \
+             spec.abort and spec.discardStageWrites, without the writes since the switch{}",
+            discard::hint(observation)
+        ),
     );
     Some(Plan::new(Reason::NewVersionLost, message))
 }

@@ -19,11 +19,11 @@ pub fn if_required(view: &UpgradeView<'_>) -> Option<Plan> {
         return discard::is_wanted(view.observation, record).then(|| discard::begin(view));
     }
     if record.aborted {
-        return Some(give_up(view, Reason::Aborted, "spec.abort is true".into()));
+        return Some(give_up(view, Reason::Aborted, "spec.abort is true"));
     }
     if record.inputs.desired.geo {
         let message = "spec.geo is no longer supported, so the other region would not be protected";
-        return Some(give_up(view, Reason::InvalidSpec, message.into()));
+        return Some(give_up(view, Reason::InvalidSpec, message));
     }
     let limit = view.observation.desired.read_only_limit();
     if let Some(seconds) =
@@ -34,7 +34,7 @@ pub fn if_required(view: &UpgradeView<'_>) -> Option<Plan> {
     }
     let same =
         view.production.uid == record.inputs.production && view.stage.uid == record.inputs.stage;
-    (!same).then(|| give_up(view, Reason::StageLost, "a group was deleted or re-created".into()))
+    (!same).then(|| give_up(view, Reason::StageLost, "a group was deleted or re-created"))
 }
 
 /// Restores production as it was: without fence and link, and with its users.

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     decide::{diagnose::utc, distributed},
     model::{
-        DatabaseName, ReplicaName,
+        DatabaseName, Message, ReplicaName,
         name::hash,
         stage_fence::StageState,
         upgrade::{Approval, Script, ScriptOrder, WAITS},
@@ -86,8 +86,10 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
     let is_slow = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY / 3;
     let is_overdue = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY;
     let stuck = |what: String| {
-        let message =
-            format!("{what}; production is writable. To fix: correct that, or set spec.abort");
+        let message = Message::with_remedy(
+            format!("{what}; production is writable"),
+            "correct that, or set spec.abort",
+        );
         view.wait(Reason::ScriptNotStarted, message)
     };
     let is_own = matches!(desired.script, Script::Job(_));
@@ -157,7 +159,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         return view.unreachable("the stage's primary is unreachable");
     };
     let Some(order) = order(view, its) else {
-        return give_up(view, Reason::StageLost, "production's group has no databases".into());
+        return give_up(view, Reason::StageLost, "production's group has no databases");
     };
     let is_marked = its.has_mark(&order.database, Mark::Completion, &order.completion);
     let has_script = desired.script != Script::Nothing;
@@ -202,9 +204,9 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             .wave([admit(view, primary, &order)]),
         _ if is_late => failed(view, "the Job exceeded spec.script.timeoutSeconds"),
         (_, ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why)) => {
-            let message = format!(
-                "the script pod is not running: {why}. To fix: correct that, or set spec.abort to \
-                 make production writable again"
+            let message = Message::with_remedy(
+                format!("the script pod is not running: {why}"),
+                "correct that, or set spec.abort to make production writable again",
             );
             view.wait(Reason::RunningScript, message)
         }
@@ -264,7 +266,7 @@ pub fn with_lost_user(view: &UpgradeView<'_>, facts: &LinkProbe, words: &str) ->
 /// does not count, because it could not refer to it.
 fn failed(view: &UpgradeView<'_>, words: &str) -> Plan {
     if !view.observation.desired.pauses {
-        return give_up(view, Reason::ScriptFailed, words.into());
+        return give_up(view, Reason::ScriptFailed, words);
     }
     if let Some(plan) = stage_fence::admit(view, StageState::AdminOnly, Reason::RunningScript) {
         return plan;

@@ -130,7 +130,7 @@ pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<StageFenceWait
 pub fn admit(view: &UpgradeView<'_>, state: StageState, reason: Reason) -> Option<Plan> {
     let access = view.record.stage.as_ref()?;
     if access.state == state {
-        return lacks(view, state).map(|why| view.wait(reason, why));
+        return lacks(view, state).map(|why| view.wait(reason, why.to_string()));
     }
     let last = |name: &DatabaseName| {
         let now = || view.stage.primary_facts()?.last_commit(name);
@@ -159,5 +159,5 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
         is_ours && view.record.has_opened_stage() && view.observation.lasting < STAGE_FENCE_TIMEOUT;
     lacks(view, StageState::ReadOnly)
         .filter(|_| waits)
-        .map(|why| view.wait(Reason::RollingBack, why))
+        .map(|why| view.wait(Reason::RollingBack, why.to_string()))
 }

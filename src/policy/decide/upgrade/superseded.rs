@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     decide::proof::{KeptCopy, Proof, Successor, superseded},
-    model::{DatabaseName, position::find},
+    model::{DatabaseName, Message, position::find},
 };
 
 /// The proof for the copy on one instance, or why it stays.
@@ -87,9 +87,10 @@ pub fn prove(
             .filter(|name| !is_lent && facts.databases.contains_key(*name))
         {
             if let Err(why) = proof(observation, record, facts, database) {
-                let message = format!(
-                    "{replica} may have the only copy of some rows: {why}. To fix: save what you \
-                     need from the stage, then delete that group and its volumes and reapply it"
+                let message = Message::with_remedy(
+                    format!("{replica} may have the only copy of some rows: {why}"),
+                    "save what you need from the stage, then delete that group and its volumes and \
+                     reapply it",
                 );
                 return Some(Plan::new(Reason::StageKept, message));
             }

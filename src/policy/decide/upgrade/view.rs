@@ -7,8 +7,8 @@ use super::{
 use crate::{
     decide::distributed,
     model::{
-        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, ReplicaName, Slot,
-        backup,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, Message, ReplicaName,
+        Slot, backup,
         stage_fence::{StageFence, StageState},
         twin,
         upgrade::{Approval, PERMANENT_FENCE_END},
@@ -78,7 +78,7 @@ impl<'a> UpgradeView<'a> {
     }
 
     /// Goes on to another step by writing it into the record.
-    pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<String>) -> Plan {
+    pub fn next(&self, step: UpgradeStep, reason: Reason, message: impl Into<Message>) -> Plan {
         Plan::write(self.record_in(step), reason, message)
     }
 
@@ -93,15 +93,15 @@ impl<'a> UpgradeView<'a> {
     }
 
     /// Stays in the same step.
-    pub fn wait(&self, reason: Reason, message: impl ToString) -> Plan {
-        let plan = Plan::new(reason, message.to_string());
+    pub fn wait(&self, reason: Reason, message: impl Into<Message>) -> Plan {
+        let plan = Plan::new(reason, message);
         let is_urgent =
             self.record.step.is_read_only() || self.record.step == UpgradeStep::RollingBack;
         if is_urgent { plan.recheck(quick_pause(self.observation)) } else { plan }
     }
 
     /// Waits for an instance, or for Kubernetes, to respond.
-    pub fn unreachable(&self, message: impl ToString) -> Plan {
+    pub fn unreachable(&self, message: impl Into<Message>) -> Plan {
         self.wait(Reason::Unreachable, message)
     }
 

@@ -1,7 +1,7 @@
 //! What the spec asks for, and what its Secrets hold.
 
 use super::{Hidden, Items};
-use crate::model::{DatabaseName, name::is_same};
+use crate::model::{DatabaseName, Message, name::is_same};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -98,11 +98,11 @@ pub type ImportedObjects = BTreeMap<ObjectKind, Items>;
 /// An error is a sentence with the remedy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ManagedSecrets {
-    pub certificates: BTreeMap<String, Result<GivenCertificate, String>>,
-    pub master_keys: BTreeMap<DatabaseName, Result<Versioned<Hidden>, String>>,
-    pub scripts: BTreeMap<String, Result<ServerScript, String>>,
+    pub certificates: BTreeMap<String, Result<GivenCertificate, Message>>,
+    pub master_keys: BTreeMap<DatabaseName, Result<Versioned<Hidden>, Message>>,
+    pub scripts: BTreeMap<String, Result<ServerScript, Message>>,
     /// Whether the server certificate fits [`RouteTo::Address`].
-    pub address: Option<Result<(), String>>,
+    pub address: Option<Result<(), Message>>,
     /// Only during an import.
-    pub imported: Option<Result<ImportedObjects, String>>,
+    pub imported: Option<Result<ImportedObjects, Message>>,
 }

@@ -260,7 +260,7 @@ fn what_is_ambiguous_is_named_with_its_line() {
         (b"A\n'caf\xe9'", "a.sql:2: unknown character encoding"),
         (b"A\0\n\0B\0", "a.sql:1: a NUL character, as in UTF-16 without a byte order mark"),
         (b":setvar a caf\xe9", "a.sql:1: unknown character encoding"),
-        (b"SELECT\0", "contains a NUL character"),
+        (b"SELECT\0", "a.sql:1: a NUL character"),
         (
             b"'$(a)'\n'${b.c}'",
             "a.sql:2: ${b.c} has no value: add b.c to spec.script.configMap.variables",

@@ -8,7 +8,7 @@
 //! | `link.rs` | Resume, JoinCopy | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard, DropCopy | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
-//! | `transferred.rs` | RecoverTransferred, AddTransferred, JoinTransferred, DropTransferred | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
+//! | `../restored.rs` | Restored | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | logins, users |
 //! | `../managed/` | Managed | `quorate_admin` | password hashes, permissions, jobs |
@@ -25,12 +25,19 @@ pub mod link;
 mod login;
 mod mark;
 mod partner;
-mod transferred;
 
 pub use context::LinkSecrets;
 
-use super::{Batch, RunAs, Unbuildable, managed, role::locked, session};
-use crate::{decide::distributed::LinkStep, model::GroupName};
+use super::{
+    Batch, RunAs, Unbuildable, managed,
+    restored::{self, CopyOwner},
+    role::locked,
+    session,
+};
+use crate::{
+    decide::{distributed::LinkStep, step::RestoredStep},
+    model::GroupName,
+};
 use link::{leads, only_where_it_follows, only_where_it_leads};
 
 /// The batches of a step, in order. If one fails, the others are not sent.
@@ -79,15 +86,17 @@ pub fn batches(
         LinkStep::Discard { proof, mark } => one(discard::discard(group, proof, mark.as_deref())),
         LinkStep::TakeOutCopy { database, mark } => lent::take_out(group, database, mark),
         LinkStep::DropLentCopy { proof, mark } => one(lent::drop(group, proof, mark.as_deref())),
-        LinkStep::RecoverTransferred { copy, end, enables_broker, mark, is_rehearsal } => {
-            let mut batches = transferred::recover(group, copy, *end, *enables_broker);
-            batches.extend(transferred::marks(copy, mark, *is_rehearsal)?);
+        LinkStep::Restored { copy, step } => {
+            let database = &copy.database;
+            let owner = CopyOwner::Upgrade { uid: &copy.upgrade, end: copy.end };
+            let mut batches = restored::batches(group, database, step, owner);
+            if matches!(step, RestoredStep::RecoverRestored { .. }) {
+                batches.push(restored::set_owner(database));
+            }
+            for (kind, value) in &copy.marks {
+                batches.push(mark::guarded(&[owner.only_own(database)], database, *kind, value)?);
+            }
             Ok(batches)
-        }
-        LinkStep::AddTransferred { copy } => one(transferred::add(group, copy)),
-        LinkStep::JoinTransferred { copy } => one(transferred::join(group, copy)),
-        LinkStep::DropTransferred { proof, upgrade } => {
-            Ok(transferred::drop(group, proof, upgrade))
         }
         LinkStep::WriteMark { database, mark, value } => {
             one(mark::write(group, database, *mark, value)?)

@@ -3,6 +3,7 @@ use crate::{
     decide::{
         distributed::{DropAs, Instance, Mark, Side, TransferredCopy, runner},
         proof::Proof,
+        step::RestoredStep,
     },
     model::{
         DatabaseName, LoginName, Lsn, Mode, ReplicaName,
@@ -279,19 +280,20 @@ fn a_lent_copy_leaves_its_group_gets_a_login_and_is_dropped() {
 
 #[test]
 fn a_copy_from_backups_is_recovered_added_joined_and_dropped_only_by_its_upgrade() {
-    let copy = TransferredCopy { database: database("ord]e'rs"), upgrade: "uid".into() };
+    let database = database("ord]e'rs");
+    let copy = TransferredCopy { database, upgrade: "uid".into(), end: None, marks: vec![] };
+    let recovered = TransferredCopy {
+        end: Some(Lsn::new("37000000001000001").unwrap()),
+        marks: vec![(Mark::Stage, "uid/1".into())],
+        ..copy.clone()
+    };
     let steps = [
-        LinkStep::RecoverTransferred {
-            copy: copy.clone(),
-            end: Lsn::new("37000000001000001").unwrap(),
-            enables_broker: true,
-            mark: "uid/1".into(),
-            is_rehearsal: false,
-        },
-        LinkStep::AddTransferred { copy: copy.clone() },
-        LinkStep::JoinTransferred { copy: copy.clone() },
-        LinkStep::DropTransferred { proof: proof(&copy.database), upgrade: copy.upgrade },
+        (&recovered, RestoredStep::RecoverRestored { keep_cdc: true, enable_broker: true }),
+        (&copy, RestoredStep::AddRestored { backs_up_first: false }),
+        (&copy, RestoredStep::JoinRestored),
+        (&copy, RestoredStep::DropRestored(proof(&copy.database))),
     ];
+    let steps = steps.map(|(copy, step)| LinkStep::Restored { copy: copy.clone(), step });
     insta::assert_snapshot!(steps.map(|step| text(&(stage(), step))).concat());
 }
 

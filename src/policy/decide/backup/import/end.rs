@@ -4,7 +4,7 @@ use super::state::{Activity, EarlierLine, ImportObservation};
 use crate::{
     decide::backup::chain::second,
     model::{
-        DatabaseName,
+        DatabaseName, Message,
         backup::{BackupFault, JobResult, Problem},
         backup_set::BackupSet,
         import::CutoverMode,
@@ -62,8 +62,10 @@ pub fn last_backup<'a>(
         _ => Some(state.files.stored(last)),
     };
     if let Some(why) = state.files.unreadable(name, since) {
-        let message =
-            format!("{why}. To fix: if it is not still uploading, upload it again or move it away");
+        let message = Message::with_remedy(
+            why.to_string(),
+            "if it is not still uploading, upload it again or move it away",
+        );
         return Err(Problem::new(BackupFault::WaitingForFile, message));
     }
     // The source was restored or re-created, and no tail will ever fit the copies.
@@ -73,7 +75,7 @@ pub fn last_backup<'a>(
         && (last.is_tail || is_replaced || cutover == CutoverMode::Now)
         && let Some(problem) = backups.ambiguity()
     {
-        return Err(problem.into());
+        return Err(problem);
     }
     let is_last = is_proven || cutover == CutoverMode::Now && backups.beyond(point).is_none();
     Ok((is_last && is_current(state, last)?).then_some(last))
@@ -100,10 +102,13 @@ fn is_current(state: &ImportObservation, last: &BackupSet) -> Result<bool, Probl
         _ => return Ok(true),
     };
     let first = if is_now { "TailLog, and then to " } else { "" };
-    let message = format!(
-        "{fact}. To fix: after a disaster, delete the group and its volumes, and apply it with \
-         spec.restoreFrom in place of spec.importFrom; to open it with these files, set \
-         spec.importFrom.cutover to {first}Now"
+    let message = Message::with_remedy(
+        fact,
+        format!(
+            "after a disaster, delete the group and its volumes, and apply it with \
+             spec.restoreFrom in place of spec.importFrom; to open it with these files, set \
+             spec.importFrom.cutover to {first}Now"
+        ),
     );
     Err(Problem::new(BackupFault::RestoreFailed, message))
 }

@@ -10,7 +10,7 @@ use super::{jobs, reason::Reason};
 use crate::{
     decide::{Observation, desired, observation::JobState},
     model::{
-        DatabaseName, Group, Mode,
+        DatabaseName, Group, Message, Mode,
         backup::{
             BackupFault, BackupReport, ImportOrder, ImportReport, JobOutcome, PodTask, Problem,
             REPORT_INTERVAL,
@@ -22,22 +22,6 @@ use crate::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
-
-/// Why `spec.importFrom` has no effect.
-#[derive(Debug, thiserror::Error)]
-pub enum VoidImport {
-    #[error(
-        "the cutover was given up, because the twin took the lead; the group has the twin's data, \
-         which may lack commits of the source. To fix: compare them, and remove spec.importFrom"
-    )]
-    GivenUp,
-    #[error(
-        "nothing was imported, because the group already had databases from its volumes or its \
-         twin. To fix: remove spec.importFrom; or, if those are from a rehearsal, delete the group \
-         and its volumes, and apply it again"
-    )]
-    HadDatabases,
-}
 
 /// How many secondaries need a copy before writers are let in. Only a commit quorum of 0 in the
 /// spec does without one.
@@ -105,14 +89,14 @@ pub fn status(observation: &Observation, name: &DatabaseName) -> Option<ImportSt
 }
 
 /// The warning that the key of the source's store expires soon.
-pub fn key_expiry(observation: &Observation) -> Option<String> {
+pub fn key_expiry(observation: &Observation) -> Option<Message> {
     let warning =
         databases(observation).find_map(|name| report(observation, name)?.1.key_expiry.as_ref())?;
-    Some(format!("{warning:.400}"))
+    Some(warning.clone().map_cause(|cause| format!("{cause:.400}")))
 }
 
 /// `Restoring` or `Following`, with the progress.
-pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, String), Problem> {
+pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Message), Problem> {
     if let Some(wrong) = observation.backups.wrong_secrets.get(&job.store.secret) {
         return Err(Problem::new(BackupFault::StoreRefused, wrong.clone()));
     }
@@ -128,23 +112,39 @@ pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Str
             return Err(failure.problem.clone());
         }
         let message = format!("no progress is reported; {}", jobs::in_words(observation, job));
-        return Ok((Reason::Restoring, message));
+        return Ok((Reason::Restoring, message.into()));
     };
     let problems = all.iter().filter_map(|(name, (_, it))| Some((name, it.problem.as_ref()?)));
     if let Some((name, Problem { cause, message, .. })) = problems.min_by_key(|(_, it)| it.cause) {
-        return Err(Problem::new(*cause, format!("{name}: {message:.900}")));
+        return Err(Problem::new(
+            *cause,
+            message.clone().map_cause(|cause| format!("{name}: {cause:.900}")),
+        ));
     }
     let are_following = all.iter().all(|(_, (_, it))| it.is_following);
     let lines: Vec<_> = all.iter().map(|(name, (it, _))| format!("{name}: {it:.900}")).collect();
     let reason = if are_following { Reason::Following } else { Reason::Restoring };
-    Ok((reason, format!("{:.4000}", lines.join("; "))))
+    Ok((reason, format!("{:.4000}", lines.join("; ")).into()))
 }
 
-pub fn why_nothing(observation: &Observation) -> Option<VoidImport> {
+pub fn why_nothing(observation: &Observation) -> Option<Message> {
     observation.import_from()?;
     match observation.cutover() {
-        Some(cutover) => cutover.given_up.map(|_| VoidImport::GivenUp),
-        None => (!observation.is_importing()).then_some(VoidImport::HadDatabases),
+        Some(cutover) => cutover.given_up.map(|_| {
+            Message::with_remedy(
+                "the cutover was given up, because the twin took the lead; the group has the \
+                 twin's data, which may lack commits of the source",
+                "compare them, and remove spec.importFrom",
+            )
+        }),
+        None => (!observation.is_importing()).then(|| {
+            Message::with_remedy(
+                "nothing was imported, because the group already had databases from its volumes or \
+                 its twin",
+                "remove spec.importFrom; or, if those are from a rehearsal, delete the group and \
+                 its volumes, and apply it again",
+            )
+        }),
     }
 }
 
@@ -171,8 +171,10 @@ pub(super) fn result(observation: &Observation) -> Option<String> {
 }
 
 /// The warning about a finished import that is still in the spec.
-pub fn left_in_spec(observation: &Observation) -> Option<String> {
-    let message = "the import is over, and this manifest would begin it again after a disaster. To \
-                   fix: remove spec.importFrom";
-    (observation.import_from().is_some() && !observation.is_importing()).then(|| message.into())
+pub fn left_in_spec(observation: &Observation) -> Option<Message> {
+    let message = Message::with_remedy(
+        "the import is over, and this manifest would begin it again after a disaster",
+        "remove spec.importFrom",
+    );
+    (observation.import_from().is_some() && !observation.is_importing()).then_some(message)
 }

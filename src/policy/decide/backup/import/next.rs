@@ -63,9 +63,7 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
     }
 
     let first_refusal = refused.values().min_by_key(|it| it.until);
-    let gap = first_refusal
-        .map(|it| it.problem.clone())
-        .or_else(|| backups.gap(point).map(Problem::from));
+    let gap = first_refusal.map(|it| it.problem.clone()).or_else(|| backups.gap(point));
     let stuck_since = copy.stuck_since.filter(|_| gap.is_some());
     if !state.knows_all(name) {
         return NextBackups {
@@ -74,7 +72,7 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
         };
     }
     if !backups.is_source_of(point) {
-        return NextBackups { sets: Err(backups.why_not_source().into()), stuck_since };
+        return NextBackups { sets: Err(backups.why_not_source()), stuck_since };
     }
     // A data backup ends after the last log until the next log is taken. Only `Now` does not wait.
     let later = backups.beyond(point).filter(|_| cutover == CutoverMode::Now);
@@ -85,7 +83,7 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
     let sets = match backups.for_new_copy() {
         Ok(new) if begins_again && new.sets.iter().any(bridges) => unless_refused(new.sets),
         _ => gap
-            .or_else(|| later.map(|set| SourceBackups::why_unusable(set).into()))
+            .or_else(|| later.map(|set| SourceBackups::why_unusable(set)))
             .map_or(Ok(vec![]), Err),
     };
     NextBackups { sets, stuck_since }
@@ -99,8 +97,8 @@ fn for_new_copy<'a>(
 ) -> Result<Vec<&'a BackupSet>, Problem> {
     match state.furthest(name) {
         _ if !state.knows_all(name) => Ok(vec![]),
-        Some(furthest) if !backups.is_source_of(furthest) => Err(backups.why_not_source().into()),
-        None if let Some(problem) = backups.ambiguity() => Err(problem.into()),
+        Some(furthest) if !backups.is_source_of(furthest) => Err(backups.why_not_source()),
+        None if let Some(problem) = backups.ambiguity() => Err(problem),
         _ => Ok(backups.for_new_copy()?.sets),
     }
 }

@@ -20,7 +20,7 @@ use crate::{
             view::{NEW_STEP_POLL_INTERVAL, READ_ONLY_POLL_INTERVAL, UpgradeView},
         },
     },
-    model::{DatabaseName, Lsn, ReplicaName, transfer::TransferMode},
+    model::{DatabaseName, Lsn, Message, ReplicaName, transfer::TransferMode},
 };
 use std::{borrow::Cow, collections::BTreeMap, time::Duration};
 
@@ -86,9 +86,9 @@ impl Transport for RestoredBackups {
         job::problem(view).map(|why| view.wait(Reason::TransferFailed, why))
     }
 
-    fn lag(&self, view: &UpgradeView<'_>) -> Option<String> {
+    fn lag(&self, view: &UpgradeView<'_>) -> Option<Message> {
         if let Some(silent) = list(view.stage.silent()) {
-            return Some(format!("cannot reach {silent}"));
+            return Some(format!("cannot reach {silent}").into());
         }
         let late = job::copies(view).find_map(|(replica, name, report)| {
             match report.filter(job::CopyReport::is_fresh) {
@@ -97,7 +97,7 @@ impl Transport for RestoredBackups {
                 None => Some(format!("waiting for the restore of {name} on {replica}")),
             }
         });
-        restored::other_members(view).or_else(|| job::problem(view)).or(late)
+        restored::other_members(view).or_else(|| job::problem(view)).or(late.map(Message::from))
     }
 
     fn progress(&self, observation: &UpgradeObservation, database: &DatabaseName) -> CopyProgress {
@@ -158,7 +158,7 @@ impl Transport for RestoredBackups {
                 return Err(give_up(view, Reason::TransferFailed, why));
             }
             let usual = "taking and restoring production's last log backup";
-            return Err(waits(self.lag(view).as_deref().unwrap_or(usual)));
+            return Err(waits(self.lag(view).as_ref().map_or(usual, Message::cause)));
         };
         let ends = tails.into_iter().map(|(name, tail)| (name, tail.end)).collect();
         let barrier = Barrier { last_commits: ends, superseded: false };

@@ -12,7 +12,7 @@ use crate::{
             view::UpgradeView,
         },
     },
-    model::{DatabaseName, Lsn, ReplicaName},
+    model::{DatabaseName, Lsn, Message, ReplicaName},
 };
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -78,7 +78,7 @@ pub trait Transport: Sync {
     fn failure(&self, view: &UpgradeView<'_>) -> Option<Plan>;
 
     /// What keeps a replica of the stage from following production.
-    fn lag(&self, view: &UpgradeView<'_>) -> Option<String>;
+    fn lag(&self, view: &UpgradeView<'_>) -> Option<Message>;
 
     fn progress(&self, observation: &UpgradeObservation, database: &DatabaseName) -> CopyProgress;
 

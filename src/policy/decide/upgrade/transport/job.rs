@@ -11,7 +11,7 @@ use crate::{
         },
     },
     model::{
-        DatabaseName, ReplicaName,
+        DatabaseName, Message, ReplicaName,
         backup::{BackupReport, JobOutcome},
         backup_spec::JobKind,
         name::hash,
@@ -167,21 +167,25 @@ pub fn step(view: &UpgradeView<'_>, plan: &Plan) -> Option<Action> {
 }
 
 /// Why the Job does not do its work.
-pub fn problem(view: &UpgradeView<'_>) -> Option<String> {
+pub fn problem(view: &UpgradeView<'_>) -> Option<Message> {
     let facts = view.observation.transfer.as_ref()?;
     let name = format!("Job {}-transfer", view.observation.desired.name);
     let mut failing = facts.failing.iter();
     if let Some(refusal) = failing.find(|it| it.work == Some(Work::StartJob(JobKind::Restore))) {
-        return Some(format!("{name} cannot be created: {}", refusal.short()));
+        return Some(format!("{name} cannot be created: {}", refusal.short()).into());
     }
     let job = present(view)?;
     let is_late = job.lasting >= JOB_START_GRACE_PERIOD;
     match &job.state {
         JobState::Ended(JobOutcome::Failed(problem)) => {
-            return Some(format!("{name} has failed, and is repeated: {}", problem.message));
+            return Some(
+                problem.message.clone().prefixed(format!("{name} has failed, and is repeated: ")),
+            );
         }
         JobState::Runs(why) if !why.is_empty() => {
-            return is_late.then(|| format!("the pod of {name} is not running: {why}"));
+            return is_late
+                .then(|| format!("the pod of {name} is not running: {why}"))
+                .map(Message::from);
         }
         JobState::Ended(_) => return None,
         JobState::Runs(_) => {}
@@ -191,13 +195,13 @@ pub fn problem(view: &UpgradeView<'_>) -> Option<String> {
         |(replica, database, report)| match report
             .filter(|it| it.is_fresh() && it.transfer.job == job.id)
         {
-            Some(report) => {
-                Some(format!("{database} on {replica}: {}", report.transfer.problem.as_ref()?))
-            }
+            Some(report) => Some(
+                report.transfer.problem.clone()?.prefixed(format!("{database} on {replica}: ")),
+            ),
             None => (job.lasting >= MAX_REPORT_AGE).then(|| {
-                format!(
-                    "{name} does not report on {database} on {replica}. To fix: see its log; if \
-                     that replica has another database of this name, drop it"
+                Message::with_remedy(
+                    format!("{name} does not report on {database} on {replica}"),
+                    "see its log; if that replica has another database of this name, drop it",
                 )
             }),
         },

@@ -20,7 +20,7 @@ use crate::{
             view::{MIN_STABLE_RECONCILES, READ_ONLY_POLL_INTERVAL, UpgradeView, at, sql},
         },
     },
-    model::{DatabaseName, GroupName, Lsn, Mode, ReplicaName, Role},
+    model::{DatabaseName, GroupName, Lsn, Message, Mode, ReplicaName, Role},
 };
 use std::collections::BTreeMap;
 
@@ -87,8 +87,8 @@ impl Transport for DistributedGroup {
         Some(view.wait(Reason::SeedingFailed, why).wave(again))
     }
 
-    fn lag(&self, view: &UpgradeView<'_>) -> Option<String> {
-        behind(view).map(|lag| lag.to_string())
+    fn lag(&self, view: &UpgradeView<'_>) -> Option<Message> {
+        behind(view).map(|lag| lag.to_string()).map(Message::from)
     }
 
     fn progress(&self, observation: &UpgradeObservation, database: &DatabaseName) -> CopyProgress {
@@ -121,7 +121,7 @@ impl Transport for DistributedGroup {
             .map(|group| group.primary_facts().filter(|it| it.links.contains_key(&link)));
         let Some((on_production, _)) = on_production.zip(on_stage) else {
             let message = "the distributed AG is missing on one side";
-            return Err(give_up(view, Reason::StageLost, message.into()));
+            return Err(give_up(view, Reason::StageLost, message));
         };
         let marks = twins::marks(view, view.production, Mark::Barrier);
         let steps: Vec<_> = make_synchronous(view).into_iter().chain(marks).collect();

@@ -7,25 +7,21 @@
 use super::{interface::Judge, job};
 use crate::{
     decide::{
-        backup::cutover::{CANNOT_JOIN, NEEDS_BACKUP},
         diagnose::list,
         distributed::{CopyFacts, RESTORING, TransferredCopy},
         observation::{Failing, Work},
+        step::{OnRefusal, RestoredStep},
         upgrade::{
             Action, LinkProbe, LinkStep, Mark, Reason, Record, UpgradeObservation,
             observation::Participant,
             view::{UpgradeView, sql},
         },
     },
-    model::{DatabaseName, Lsn, Mode, ReplicaName, backup::RESTORED, replica::SYNCHRONIZED},
+    model::{
+        DatabaseName, Lsn, Message, Mode, ReplicaName, backup::RESTORED, replica::SYNCHRONIZED,
+    },
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
-
-/// A statement that has failed for this long counts as refused, whatever its error is.
-const REFUSAL_THRESHOLD: Duration = Duration::from_secs(30);
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Why the databases are not open yet.
 pub enum Opening {
@@ -47,7 +43,9 @@ pub fn open(
     let Some((primary, its)) = view.stage.primary() else {
         return Some(Opening::Goes("waiting for the stage's primary".into(), vec![]));
     };
-    if let Some(why) = lost_copy(view, primary, its).or_else(|| other_members(view)) {
+    if let Some(why) =
+        lost_copy(view, primary, its).or_else(|| Some(other_members(view)?.to_string()))
+    {
         return Some(Opening::Fails(Reason::StageLost, why));
     }
     let outside = view.databases().iter();
@@ -58,22 +56,25 @@ pub fn open(
     if let Some(names) = list(&unmarked) {
         let recover = |name: &DatabaseName| {
             let tail = job::report(view.observation, primary, name)?.transfer.tail?;
-            let step = LinkStep::RecoverTransferred {
-                copy: copy(view, name),
-                end: ends.and_then(|ends| ends.get(name).copied()).unwrap_or(tail.end),
-                // A rehearsal must deliver no message.
-                enables_broker: tail.has_broker && ends.is_some(),
-                mark: mark.into(),
-                is_rehearsal: ends.is_none(),
+            // A rehearsal's copy has no barrier from production. The mark of the stage comes last,
+            // because it is the sign that everything is done.
+            let marks = ends.is_none().then_some(Mark::Barrier).into_iter().chain([Mark::Stage]);
+            let copy = TransferredCopy {
+                end: Some(ends.and_then(|ends| ends.get(name).copied()).unwrap_or(tail.end)),
+                marks: marks.map(|kind| (kind, mark.into())).collect(),
+                ..copy(view.observation, name)
             };
-            Some(sql(view.stage, primary, step))
+            // A rehearsal must deliver no message.
+            let enable_broker = tail.has_broker && ends.is_some();
+            let step = RestoredStep::RecoverRestored { keep_cdc: true, enable_broker };
+            Some(sql(view.stage, primary, LinkStep::Restored { copy, step }))
         };
         let steps = unmarked.into_iter().filter_map(recover).collect();
         return Some(Opening::Goes(format!("recovering {names} on {primary}"), steps));
     }
     if let Some(names) = list(outside.clone()) {
         let add =
-            |name| sql(view.stage, primary, LinkStep::AddTransferred { copy: copy(view, name) });
+            |name| on(view, primary, name, RestoredStep::AddRestored { backs_up_first: false });
         let message = format!("adding {names} to the stage's group");
         return Some(Opening::Goes(message, outside.map(add).collect()));
     }
@@ -81,30 +82,39 @@ pub fn open(
     Some(Opening::Goes(format!("joining the copies on {late} to the group"), joins(view)))
 }
 
-fn copy(view: &UpgradeView<'_>, database: &DatabaseName) -> TransferredCopy {
-    TransferredCopy { database: database.clone(), upgrade: view.observation.desired.uid.clone() }
+fn copy(observation: &UpgradeObservation, database: &DatabaseName) -> TransferredCopy {
+    let upgrade = observation.desired.uid.clone();
+    TransferredCopy { database: database.clone(), upgrade, end: None, marks: Vec::new() }
+}
+
+fn on(
+    view: &UpgradeView<'_>,
+    replica: &ReplicaName,
+    name: &DatabaseName,
+    step: RestoredStep,
+) -> Action {
+    sql(view.stage, replica, LinkStep::Restored { copy: copy(view.observation, name), step })
 }
 
 fn refusal(observation: &UpgradeObservation) -> Option<String> {
     let is_refused = |failing: &&Failing| {
-        let is_final =
-            failing.number.is_some_and(|it| it == NEEDS_BACKUP || CANNOT_JOIN.contains(&it));
-        matches!(failing.work, Some(Work::JoinRestored(_)))
-            && (is_final || failing.lasting >= REFUSAL_THRESHOLD)
+        matches!(failing.work, Some(Work::JoinRestored(_))) && OnRefusal::Fail.is_refused(failing)
     };
     let failing = observation.transfer.as_ref()?.failing.iter().find(is_refused)?;
     Some(format!("{} fails on {}: {}", failing.step, failing.of, failing.short()))
 }
 
 /// The Job serves the replicas of the spec, and the group's members do not change during an upgrade.
-pub fn other_members(view: &UpgradeView<'_>) -> Option<String> {
+pub fn other_members(view: &UpgradeView<'_>) -> Option<Message> {
     let members = view.stage.primary_facts()?.members().filter(|(_, it)| it.mode.holds_data());
     let members: BTreeSet<_> = members.map(|(name, _)| name).collect();
     let names = list(members.symmetric_difference(&view.stage.with_data().collect()))?;
-    Some(format!(
-        "the spec of {} adds or removes {names}, which has to wait for the switch. To fix: set its \
-         replicas back until then",
-        view.stage.name
+    Some(Message::with_remedy(
+        format!(
+            "the spec of {} adds or removes {names}, which has to wait for the switch",
+            view.stage.name
+        ),
+        "set its replicas back until then",
     ))
 }
 
@@ -129,8 +139,7 @@ fn joins(view: &UpgradeView<'_>) -> Vec<Action> {
     let joins = secondaries.flat_map(|(replica, facts)| {
         let is_outside =
             |name: &&DatabaseName| facts.databases.get(*name).is_some_and(|it| it.group.is_none());
-        let join =
-            |name| sql(view.stage, replica, LinkStep::JoinTransferred { copy: copy(view, name) });
+        let join = |name| on(view, replica, name, RestoredStep::JoinRestored);
         view.databases().iter().filter(is_outside).map(join)
     });
     joins.collect()
@@ -176,7 +185,10 @@ pub fn drops(
             facts.marks(name).is_some_and(|it| it.barrier.is_none() && it.stage.is_none())
                 && report.progress == RESTORED;
         let proof = judge(facts, name).ok()?;
-        let step = LinkStep::DropTransferred { proof, upgrade: upgrade.clone() };
+        let step = LinkStep::Restored {
+            copy: copy(observation, name),
+            step: RestoredStep::DropRestored(proof),
+        };
         (is_free && is_ours && !is_foreign).then(|| sql(stage, replica, step))
     };
     let of_replica =

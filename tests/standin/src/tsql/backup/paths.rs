@@ -40,7 +40,7 @@ impl Job<'_> {
                 );
                 return Err(Message::new(3176, 16, text));
             }
-            if let Some(cause) = self.obstacle(name, file) {
+            if let Some(cause) = self.problem(name, file) {
                 self.progress.say(cause);
                 let text = format!(
                     "File '{}' cannot be restored to '{}'. Use WITH MOVE to identify a valid \
@@ -53,7 +53,7 @@ impl Job<'_> {
         Ok(files.into_iter().map(|file| file.path).collect())
     }
 
-    fn obstacle(&self, name: &str, DatabaseFile { path, .. }: &DatabaseFile) -> Option<Message> {
+    fn problem(&self, name: &str, DatabaseFile { path, .. }: &DatabaseFile) -> Option<Message> {
         if path.contains('\\') || self.file(path).is_none() {
             let text = format!(
                 "Directory lookup for the file \"{path}\" failed with the operating system error \

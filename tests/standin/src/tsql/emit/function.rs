@@ -107,6 +107,7 @@ const SCALAR: &[(&str, Option<SqlType>)] = &[
     ("parsename", Some(SqlType::NVarChar(128))),
     ("isjson", Some(SqlType::Int)),
     ("json_value", Some(SqlType::NVarChar(4000))),
+    ("json_modify", None),
 ];
 
 impl Emitter<'_> {

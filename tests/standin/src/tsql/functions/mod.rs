@@ -133,6 +133,7 @@ const FUNCTIONS: &[(&str, Implementation)] = &[
     ("tsql_guid", row_guid),
     ("tsql_isjson", json::is_json),
     ("tsql_json_value", json::value),
+    ("tsql_json_modify", json::modify),
     ("tsql_parsename", |a| {
         text2(a, |t, n| t.rsplit('.').nth(count(n).saturating_sub(1)).unwrap_or_default().into())
     }),

@@ -62,6 +62,11 @@ async fn expressions_have_sql_server_types_and_values() {
         ("SELECT CHARINDEX('C', 'abc')", "3", SqlType::Int),
         ("SELECT ISJSON('{\"a\": 1}') + ISJSON('1') + ISJSON('{')", "1", SqlType::Int),
         ("SELECT JSON_VALUE('{\"a\": {\"b\": 7}}', '$.a.b')", "7", SqlType::NVarChar(4000)),
+        (
+            "SELECT JSON_VALUE(JSON_MODIFY(N'{\"a\": 7}', '$.a', N'x'), '$.a')",
+            "x",
+            SqlType::NVarChar(4000),
+        ),
         ("SELECT JSON_VALUE('{\"a\": {\"b\": 7}}', '$.a')", "NULL", SqlType::NVarChar(4000)),
         ("SELECT QUOTENAME('a]b')", "[a]]b]", SqlType::NVarChar(258)),
         ("SELECT COALESCE(NULL, 'x', 'yy')", "x", SqlType::VarChar(2)),
