@@ -15,8 +15,7 @@ use std::{fs, path::Path};
 
 const ABOUT: &str = "# What the stand-in supports
 
-Generated from the code and its tests by `tests/conformance.rs`; `QUORATE_REGENERATE=1 cargo test -p quorate-standin --test
-outside conformance` writes it again.
+Generated from the code and its tests by `tests/conformance.rs`; `QUORATE_REGENERATE=1 cargo lab test conformance` writes it again.
 
 - **supported**: the code has it and the tests named run or expect it.
 - **variant**: the same, and a switch of `src/faults.rs` that speaks of it changes how it behaves.
@@ -57,7 +56,6 @@ fn the_list_is_what_code_and_tests_say() {
     let there = fs::read_to_string(&file).unwrap_or_default();
     assert!(
         there == text,
-        "CONFORMANCE.md is out of date: run QUORATE_REGENERATE=1 cargo test -p quorate-standin \
-         --test outside conformance"
+        "CONFORMANCE.md is out of date: run QUORATE_REGENERATE=1 cargo lab test conformance"
     );
 }

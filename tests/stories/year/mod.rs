@@ -4,7 +4,7 @@
 //! person has accepted its loss, or it lay within the log interval of a disaster. A restore has
 //! exactly the rows of its moment, and so none of another line.
 //!
-//! `QUORATE_SEED=0..50 cargo test --test stories year::every_ack -- --nocapture` plays these seeds and
+//! `QUORATE_SEED=0..50 cargo lab test year::every_ack` plays these seeds and
 //! prints what it counted.
 
 mod failovers;

@@ -81,12 +81,7 @@ pub fn report(observation: &Observation, plan: &Plan) -> Report {
     let of_volumes = volumes::problems(observation);
     conditions.push(volumes_intact(observation, of_volumes.first()));
     let (status, reason, message) = pages::condition(observation);
-    conditions.push(Condition {
-        kind: ConditionType::PagesIntact,
-        status,
-        reason,
-        message: message,
-    });
+    conditions.push(Condition { kind: ConditionType::PagesIntact, status, reason, message });
     let mut differences = Vec::new();
     for (kind, own) in managed::by_condition(&view) {
         let (status, reason, message) = objects::condition(kind, &own);

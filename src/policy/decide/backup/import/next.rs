@@ -82,9 +82,7 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
     let bridges = |set: &&BackupSet| set.kind != BackupKind::Log && set.last > point.lsn;
     let sets = match backups.for_new_copy() {
         Ok(new) if begins_again && new.sets.iter().any(bridges) => unless_refused(new.sets),
-        _ => gap
-            .or_else(|| later.map(|set| SourceBackups::why_unusable(set)))
-            .map_or(Ok(vec![]), Err),
+        _ => gap.or_else(|| later.map(SourceBackups::why_unusable)).map_or(Ok(vec![]), Err),
     };
     NextBackups { sets, stuck_since }
 }
