@@ -284,6 +284,17 @@ fn unstarted(observation: &mut Observation, mode: UpdateMode) {
     (replica.pod.running, replica.pod.unstarted) = (false, true);
 }
 
+#[test]
+fn a_pod_that_has_run_is_replaced_once_its_old_init_container_keeps_failing() {
+    for (init_fails, wanted) in [(false, "ReplicaDown"), (true, "ReplicaDown: restart orders-1")] {
+        let mut observation = observation(&[]);
+        unstarted(&mut observation, UpdateMode::Manual);
+        let pod = &mut observation.replicas.get_mut(&name("orders-1")).unwrap().pod;
+        (pod.unstarted, pod.has_other_init_image, pod.init_fails) = (false, true, init_fails);
+        assert_eq!(next(&observation), wanted);
+    }
+}
+
 /// All pods have another image than the spec. `orders-2` runs on `n2`, and so on.
 fn with_new_image(answers: &[(&str, ImageCheck)]) -> Observation {
     let mut observation = observation(&[0, 1, 2]);
