@@ -1,6 +1,6 @@
 //! Runs a restore on all instances in parallel, and limits the wait for slow secondaries.
 
-use super::{error::BackupError, pod::BackupPod};
+use super::{error::BackupResult, pod::BackupPod};
 use crate::model::backup::{JobResult, SqlAddress};
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -14,10 +14,10 @@ const COMPLETION_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Returns the primary's result, with the replicas on which `work` succeeded and the errors of the
 /// other replicas.
-pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError>>>(
+pub(super) async fn restore<'a, F: Future<Output = BackupResult<JobResult>>>(
     pod: &'a BackupPod,
     work: impl Fn(&'a SqlAddress) -> F,
-) -> Result<JobResult, BackupError> {
+) -> BackupResult<JobResult> {
     let began = Instant::now();
     let ended = Mutex::new(BTreeMap::new());
     let mut running = FuturesUnordered::new();
@@ -28,7 +28,7 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
     let collect = async {
         while let Some((at, result)) = running.next().await {
             if let Err(error) = &result {
-                pod.log(format!("{} gets no copies: {}", at.replica(), error));
+                pod.log(format!("{} gets no copies: {error}", at.replica()));
             }
             ended.lock().insert(at.replica(), (result, began.elapsed()));
         }
@@ -51,7 +51,7 @@ pub(super) async fn restore<'a, F: Future<Output = Result<JobResult, BackupError
                 for replica in pod.order.instances.iter().map(SqlAddress::replica) {
                     match ended.get(replica) {
                         Some((Ok(_), _)) => done.copies.push(replica.into()),
-                        Some((Err(error), _)) => failed.push(format!("{replica} ({:.400})", error)),
+                        Some((Err(error), _)) => failed.push(format!("{replica} ({error:.400})")),
                         None => failed.push(format!("{replica} (unreachable, or much slower)")),
                     }
                 }

@@ -2,7 +2,7 @@
 //! may be a million objects.
 
 use super::{
-    error::BackupError,
+    error::{BackupError, BackupResult},
     line::{Withheld, read_records},
     pod::BackupPod,
 };
@@ -43,11 +43,11 @@ fn folder(name: &str) -> &str {
 }
 
 impl<'a> Backups<'a> {
-    pub async fn open(pod: &'a BackupPod, group: &GroupName) -> Result<Self, BackupError> {
+    pub async fn open(pod: &'a BackupPod, group: &GroupName) -> BackupResult<Self> {
         pod.retry_for(FIRST_LISTING_TIMEOUT, || Self::list(pod, group)).await
     }
 
-    pub async fn list(pod: &'a BackupPod, group: &GroupName) -> Result<Self, BackupError> {
+    pub async fn list(pod: &'a BackupPod, group: &GroupName) -> BackupResult<Self> {
         let mut lines = Lines::default();
         let mut known = BTreeSet::<String>::new();
         let wanted = |object: &StoredObject| {
@@ -65,7 +65,7 @@ impl<'a> Backups<'a> {
     }
 
     /// The backup lines that a restore reads. See [`Lines::history`].
-    pub fn history(&self, named: Option<&str>, is_standing: bool) -> Result<History, BackupError> {
+    pub fn history(&self, named: Option<&str>, is_standing: bool) -> BackupResult<History> {
         let order = &self.pod.order;
         let is_unknown = named.is_some_and(|name| self.lines.get(name).is_none());
         let cause = if is_unknown { BackupFault::BackupMissing } else { BackupFault::SeveralLines };
@@ -81,7 +81,7 @@ impl<'a> Backups<'a> {
     }
 
     /// Fails if a line whose record the store refuses may be meant in place of the `chosen` one.
-    pub fn rule_out_withheld(&self, chosen: Option<&Line>) -> Result<(), BackupError> {
+    pub fn rule_out_withheld(&self, chosen: Option<&Line>) -> BackupResult<()> {
         let namespace = self.pod.order.owner.as_ref().map_or("", |owner| owner.namespace.as_str());
         let doubted = self.lines.in_doubt(chosen, namespace);
         let error = doubted.and_then(|line| self.withheld.get(&line.name));
@@ -94,9 +94,9 @@ impl<'a> Backups<'a> {
         let mut kept = BTreeMap::new();
         let receipts =
             catalogues(&self.outline).into_iter().flat_map(|(_, catalogue)| catalogue.receipts);
-        receipts
-            .filter(|it| it.keep.is_some())
-            .for_each(|it| *kept.entry(it.ended.as_second()).or_default() += 1);
+        for receipt in receipts.filter(|receipt| receipt.keep.is_some()) {
+            *kept.entry(receipt.ended.as_second()).or_default() += 1;
+        }
         kept
     }
 
@@ -114,25 +114,17 @@ impl<'a> Backups<'a> {
     }
 
     /// The complete catalogue of backups of the database that `source` names.
-    pub async fn of(&self, source: &Source, history: &History) -> Result<Archive, BackupError> {
-        let (own, mut objects): (Vec<_>, Vec<_>) = self
-            .outline
-            .iter()
-            .cloned()
-            .partition(|it| is_folder_of(folder(&it.name), &source.database));
+    pub async fn of(&self, source: &Source, history: &History) -> BackupResult<Archive> {
+        let is_own = |object: &StoredObject| is_folder_of(folder(&object.name), &source.database);
+        let (own, mut objects): (Vec<_>, Vec<_>) = self.outline.iter().cloned().partition(is_own);
         let is_read = |folder: &&str| history.iter().any(|(line, _)| folder.starts_with(line));
-        let folders: BTreeSet<_> = own.iter().map(|it| folder(&it.name)).filter(is_read).collect();
+        let folders: BTreeSet<_> =
+            own.iter().map(|object| folder(&object.name)).filter(is_read).collect();
         for folder in folders {
-            let pod = self.pod;
             let path = format!("{}/{folder}", self.group);
-            let listed = pod
-                .retry(|| async { pod.map_store_error(pod.bucket()?.list(&path, |_| true).await) })
-                .await?;
-            objects.extend(
-                listed
-                    .into_iter()
-                    .map(|it| StoredObject { name: format!("{folder}/{}", it.name), ..it }),
-            );
+            for object in self.pod.retry(|| self.pod.list(&path)).await? {
+                objects.push(StoredObject { name: format!("{folder}/{}", object.name), ..object });
+            }
         }
         Ok(Archive::new(&self.group, &objects, history, source.era))
     }

@@ -1,9 +1,9 @@
 //! The Job that finds backups of which a group's restored volumes know nothing.
 
-use super::{backups::Backups, error::BackupError, pod::BackupPod};
+use super::{backups::Backups, error::BackupResult, pod::BackupPod};
 use crate::model::backup::{JobOutcome, JobResult, KnownBackups, Source};
 
-pub(super) async fn run(pod: &BackupPod, known: &KnownBackups) -> Result<JobOutcome, BackupError> {
+pub(super) async fn run(pod: &BackupPod, known: &KnownBackups) -> BackupResult<JobOutcome> {
     let backups = Backups::open(pod, &pod.order.group).await?;
     let namespace = pod.order.owner.as_ref().map_or("", |owner| owner.namespace.as_str());
     // A line of format 2 has no record, and is named after the group's id.

@@ -4,7 +4,12 @@
 //! Before the first RESTORE, a copy gets a row in `master.dbo.quorate_backup`. Only a copy with such
 //! a row is ever resumed or dropped. The copy stays RESTORING.
 
-use super::{error::BackupError, folder::HEADER_READ_TIMEOUT, keys, pod::BackupPod};
+use super::{
+    error::{BackupError, BackupResult},
+    folder::HEADER_READ_TIMEOUT,
+    keys,
+    pod::BackupPod,
+};
 use crate::{
     model::{
         DatabaseName, Message,
@@ -39,7 +44,7 @@ pub(super) const ROLLED_BEYOND: i32 = 4335;
 pub(super) async fn read(
     pod: &BackupPod,
     at: &SqlAddress,
-) -> Result<(Site, BTreeMap<DatabaseName, BackupReport>), BackupError> {
+) -> BackupResult<(Site, BTreeMap<DatabaseName, BackupReport>)> {
     let site = pod.query(at, restore::SITE, restore::read_site).await?;
     let rows = pod.query(at, &format!("{TABLE}\n{}", reports::ALL), reports::read).await?;
     Ok((site, rows))
@@ -52,10 +57,10 @@ pub(super) struct MissingBackup<'a> {
     pub title: String,
 }
 
-/// Hears how a restore goes. `index` counts the backups that were given to [`RestoredCopy::catch_up`].
+/// Receives a restore's progress. `index` counts the backups given to [`RestoredCopy::catch_up`].
 pub(super) trait RestoreWatcher: Sync {
     /// Writes the row of the copy, as far as that is needed before this backup.
-    async fn mark(&self, index: usize) -> Result<(), BackupError>;
+    async fn mark(&self, index: usize) -> BackupResult<()>;
 
     fn progress(&self, index: usize, percent: f64);
 
@@ -77,11 +82,7 @@ pub(super) struct RestoredCopy<'a> {
 impl RestoredCopy<'_> {
     /// Checks that the instance is new enough for backups of version `major`, and has the
     /// certificates of this backup. Returns the bytes that a new copy takes on the data volume.
-    pub async fn check(
-        &self,
-        major: u32,
-        backup: Option<MissingBackup<'_>>,
-    ) -> Result<u64, BackupError> {
+    pub async fn check(&self, major: u32, backup: Option<MissingBackup<'_>>) -> BackupResult<u64> {
         let Self { pod, at, site, name, .. } = *self;
         if major > site.major {
             let cause = format!(
@@ -89,8 +90,11 @@ impl RestoredCopy<'_> {
                  {}",
                 site.major
             );
-            let message = Message::with_remedy(cause, "use a newer image");
-            return Err(BackupError::new(BackupFault::VersionTooOld, message));
+            return Err(BackupError::with_remedy(
+                BackupFault::VersionTooOld,
+                cause,
+                "use a newer image",
+            ));
         }
         let Some(MissingBackup { mut statement, title }) = backup else { return Ok(0) };
         let during = |error: BackupError| error.during(&title);
@@ -109,22 +113,18 @@ impl RestoredCopy<'_> {
         backups: Vec<MissingBackup<'_>>,
         watcher: &impl RestoreWatcher,
     ) -> Result<(), (usize, BackupError)> {
+        let Self { pod, at, site, name, .. } = *self;
         let mut may_have_stopped = false;
         for (index, MissingBackup { statement, title }) in backups.into_iter().enumerate() {
             let stops = statement.stop.is_some();
             let progress = |percent| watcher.progress(index, percent);
             let restore = async {
                 progress(0.0);
-                if statement.kind == BackupKind::Full && self.site.databases.contains_key(self.name)
-                {
+                if statement.kind == BackupKind::Full && site.databases.contains_key(name) {
                     self.discard("the backups do not lead on from it").await?;
                 }
                 watcher.mark(index).await?;
-                self.pod.log(format!(
-                    "restoring {} from {title} on {}",
-                    self.name,
-                    self.at.replica()
-                ));
+                pod.log(format!("restoring {name} from {title} on {}", at.replica()));
                 CopySession { copy: self, progress: &progress }.apply(statement).await
             };
             match restore.await {
@@ -138,7 +138,7 @@ impl RestoredCopy<'_> {
         Ok(())
     }
 
-    pub async fn discard(&self, why: &str) -> Result<(), BackupError> {
+    pub async fn discard(&self, why: &str) -> BackupResult<()> {
         discard(self.pod, self.at, self.name, why).await
     }
 }
@@ -156,10 +156,7 @@ impl RestoreSession for CopySession<'_> {
         error.number
     }
 
-    async fn files(
-        &self,
-        backup: &mut RestoreStatement<'_>,
-    ) -> Result<Vec<DatabaseFile>, BackupError> {
+    async fn files(&self, backup: &mut RestoreStatement<'_>) -> BackupResult<Vec<DatabaseFile>> {
         let RestoredCopy { pod, at, site, stem, lane, .. } = self.copy;
         let target = pod.target(at, lane)?;
         loop {
@@ -179,11 +176,10 @@ impl RestoreSession for CopySession<'_> {
         &self,
         backup: &RestoreStatement<'_>,
         files: &[DatabaseFile],
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         let RestoredCopy { pod, at, site, lane, .. } = self.copy;
-        let ended = pod
-            .execute_long(at, lane, &backup.apply(files), RESTORE_STALL_TIMEOUT, self.progress)
-            .await;
+        let batch = backup.apply(files);
+        let ended = pod.execute_long(at, lane, &batch, RESTORE_STALL_TIMEOUT, self.progress).await;
         ended.map(drop).map_err(|mut error| {
             if error.cause == Some(BackupFault::VolumeTooSmall) {
                 let data = needed_for_data(&error, site).map(|bytes| (claim::DATA.into(), bytes));
@@ -194,7 +190,7 @@ impl RestoreSession for CopySession<'_> {
         })
     }
 
-    async fn allow_contained(&self) -> Result<(), BackupError> {
+    async fn allow_contained(&self) -> BackupResult<()> {
         self.copy.pod.execute(self.copy.at, ALLOW_CONTAINED).await.map(drop)
     }
 }
@@ -215,29 +211,17 @@ fn needed_for_data(error: &BackupError, site: &Site) -> Option<u64> {
 /// free space for a volume without database files.
 fn needed_for_logs(name: &DatabaseName, files: &[DatabaseFile], site: &Site) -> u64 {
     let others = site.databases.iter().filter(|(other, _)| *other != name);
-    others
-        .map(|(_, database)| database.log_bytes)
-        .chain(files.iter().map(|file| file.log_bytes))
-        .sum()
+    let others = others.map(|(_, database)| database.log_bytes);
+    others.chain(files.iter().map(|file| file.log_bytes)).sum()
 }
 
-pub(super) fn check_free_space(
-    at: &SqlAddress,
-    site: &Site,
-    needed: u64,
-) -> Result<(), BackupError> {
+pub(super) fn check_free_space(at: &SqlAddress, site: &Site, needed: u64) -> BackupResult<()> {
     if needed <= site.free {
         return Ok(());
     }
-    let message = Message::with_remedy(
-        format!(
-            "the databases need {}, but {} has {} free",
-            size_in_words(needed),
-            at.host,
-            size_in_words(site.free)
-        ),
-        "request larger volumes",
-    );
+    let [size, free] = [needed, site.free].map(size_in_words);
+    let cause = format!("the databases need {size}, but {} has {free} free", at.host);
+    let message = Message::with_remedy(cause, "request larger volumes");
     let needed_bytes = [(claim::DATA.into(), needed.saturating_add(site.used))].into();
     Err(BackupError { needed_bytes, ..BackupError::new(BackupFault::VolumeTooSmall, message) })
 }
@@ -248,7 +232,7 @@ pub(super) async fn discard(
     at: &SqlAddress,
     name: &DatabaseName,
     why: &str,
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     if pod.execute(at, &restore::discard(name)).await?.iter().any(|rows| !rows.is_empty()) {
         let message = format!(
             "dropped the half-restored {name} on {}, which held only backup data: {why}",
@@ -263,8 +247,8 @@ pub(super) async fn discard(
 /// Adds to the Job's result or error a message for each half-restored database that was dropped.
 pub(super) fn with_dropped(
     pod: &BackupPod,
-    ended: Result<JobOutcome, BackupError>,
-) -> Result<JobOutcome, BackupError> {
+    ended: BackupResult<JobOutcome>,
+) -> BackupResult<JobOutcome> {
     let dropped = Some(format!("{:.900}", pod.dropped.lock().join("; ")))
         .filter(|dropped| !dropped.is_empty());
     match (ended, dropped) {

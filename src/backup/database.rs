@@ -9,8 +9,8 @@
 //! Retention deletes manifests first, so that no manifest names a missing file.
 
 use super::{
-    error::{BACKUP_IN_PROGRESS, BackupError},
-    folder::{Folder, delete_all, new_files},
+    error::{BACKUP_IN_PROGRESS, BackupResult},
+    folder::{Folder, delete_all, new_files, new_receipt},
     line::{self, OwnLine},
 };
 use crate::{
@@ -155,7 +155,7 @@ impl<'a> DatabaseLoops<'a> {
     /// Calls `step` for ever, with exponential backoff after failures. `step` returns whether the
     /// database's backup report needs an update. A failure is reported when it repeats, unless the
     /// cause is another running backup of the database.
-    async fn repeat_with_backoff<F: Future<Output = Result<bool, BackupError>>>(
+    async fn repeat_with_backoff<F: Future<Output = BackupResult<bool>>>(
         &self,
         step: impl Fn() -> F,
         failure: fn(&mut BackupFailures) -> &mut Option<Problem>,
@@ -207,9 +207,9 @@ impl<'a> DatabaseLoops<'a> {
             // `changed` cannot fail, because the channel's sender outlives this task.
             let _ = probes.changed().await;
             let observed = probes.borrow().clone().filter(|observed| observed.began >= now);
-            if let Some((database, observed)) = observed.and_then(|observed| {
-                Some((observed.databases.get(&self.folder.name)?.clone(), observed))
-            }) {
+            if let Some(observed) = observed
+                && let Some(database) = observed.databases.get(&self.folder.name).cloned()
+            {
                 return (observed, database);
             }
         }
@@ -217,15 +217,15 @@ impl<'a> DatabaseLoops<'a> {
 
     /// Returns only if the database's folder is still in the group's backup line. Otherwise blocks
     /// until `stream.rs` cancels this task and starts one for the new folder.
-    async fn check_line(&self, observed: &Arc<PrimaryProbe>) -> Result<(), BackupError> {
+    async fn check_line(&self, observed: &Arc<PrimaryProbe>) -> BackupResult<()> {
         let mut checked = self.shared.checked.lock().await;
         // Volumes cannot be reverted to a snapshot under a running instance, so the last check of
         // the backup line stays valid until the primary restarts.
-        let is_valid = |it: &&CheckedLine| {
-            it.with.primary.life == observed.primary.life
-                && observed.began.saturating_duration_since(it.with.began)
+        let is_valid = |checked: &&CheckedLine| {
+            checked.with.primary.life == observed.primary.life
+                && observed.began.saturating_duration_since(checked.with.began)
                     <= observed.primary.uptime
-                && !it.line.unchecked.contains_key(&self.folder.name)
+                && !checked.line.unchecked.contains_key(&self.folder.name)
         };
         let pod = self.folder.pod;
         if checked.as_ref().filter(is_valid).is_none() {
@@ -253,7 +253,7 @@ impl<'a> DatabaseLoops<'a> {
         self.known.lock().chain.clone().unwrap_or_default()
     }
 
-    async fn back_up_log(&self) -> Result<bool, BackupError> {
+    async fn back_up_log(&self) -> BackupResult<bool> {
         let (observed, database) = self.next_probe().await;
         self.check_line(&observed).await?;
         // Listing the store is avoided unless the probe shows a new epoch, a new full backup, or a
@@ -273,12 +273,8 @@ impl<'a> DatabaseLoops<'a> {
                 let now = observed.primary.now;
                 let nothing =
                     Header { first: last, last, began: now, ended: now, ..Header::default() };
-                self.add(
-                    &observed,
-                    Receipt::new(new_files(&observed.primary, BackupKind::Log, 0), &nothing),
-                    None,
-                )
-                .await?;
+                let files = new_files(&observed.primary, BackupKind::Log, 0);
+                self.add(&observed, new_receipt(&observed.primary, files, &nothing), None).await?;
             }
             Some(Log::Take) => {
                 let _permit = self.shared.logs.acquire().await;
@@ -289,7 +285,7 @@ impl<'a> DatabaseLoops<'a> {
         Ok(true)
     }
 
-    async fn back_up_data(&self) -> Result<bool, BackupError> {
+    async fn back_up_data(&self) -> BackupResult<bool> {
         let due = |(observed, database): &(Arc<PrimaryProbe>, BackupHistory)| {
             let chain = self.known.lock().chain.clone()?;
             due::data(&chain, &observed.primary, database, &self.shared.policy.schedule)
@@ -327,10 +323,10 @@ impl<'a> DatabaseLoops<'a> {
         observed: &PrimaryProbe,
         database: &BackupHistory,
         kind: BackupKind,
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         let (receipt, header) =
             self.folder.take(&observed.at, &observed.primary, database, kind).await?;
-        let used = header.certificates.iter().map(|it| (it.clone(), receipt.ended));
+        let used = header.certificates.iter().map(|thumbprint| (thumbprint.clone(), receipt.ended));
         self.known.lock().certificates.extend(used);
         self.add(observed, receipt, Some(&header)).await
     }
@@ -340,9 +336,7 @@ impl<'a> DatabaseLoops<'a> {
         observed: &PrimaryProbe,
         receipt: Receipt,
         header: Option<&Header>,
-    ) -> Result<(), BackupError> {
-        let receipt =
-            Receipt { forced: observed.primary.forced == Some(receipt.files.epoch), ..receipt };
+    ) -> BackupResult<()> {
         self.folder.write_manifest(&receipt, header).await?;
         if receipt.files.kind == BackupKind::Log
             && self.chain().last_log().is_some_and(|log| log.last != receipt.first)
@@ -361,7 +355,7 @@ impl<'a> DatabaseLoops<'a> {
     async fn refresh(
         &self,
         at: &SqlAddress,
-    ) -> Result<tokio::sync::MutexGuard<'_, Catalogue>, BackupError> {
+    ) -> BackupResult<tokio::sync::MutexGuard<'_, Catalogue>> {
         let mut catalogue = self.catalogue.lock().await;
         let _permit = self.shared.listings.acquire().await;
         *catalogue = Box::pin(self.folder.refresh(at)).await?;
@@ -387,12 +381,8 @@ impl<'a> DatabaseLoops<'a> {
     async fn who_took_log_backup(&self, last: Lsn) -> String {
         let pod = self.folder.pod;
         let batch = probe::stranger(&self.folder.name, last);
-        let mut asked: FuturesUnordered<_> = pod
-            .order
-            .instances
-            .iter()
-            .map(|at| pod.query(at, &batch, probe::read_stranger))
-            .collect();
+        let ask = |at| pod.query(at, &batch, probe::read_stranger);
+        let mut asked: FuturesUnordered<_> = pod.order.instances.iter().map(ask).collect();
         while let Some(answer) = asked.next().await {
             if let Ok(by) = answer {
                 pod.log(format!("a log backup of {} is not in the bucket: {by}", self.folder.name));
@@ -423,7 +413,7 @@ impl<'a> DatabaseLoops<'a> {
             let problem = match error {
                 Some(error) if is_refused || failures > 1 => {
                     let message =
-                        format!("cannot delete old backups of {}: {}", self.folder.name, error);
+                        format!("cannot delete old backups of {}: {error}", self.folder.name);
                     Some(Problem::new(BackupFault::RetentionFailed, message))
                 }
                 _ => None,
@@ -435,9 +425,9 @@ impl<'a> DatabaseLoops<'a> {
     }
 
     /// Deletes the backups that retention no longer needs.
-    async fn delete_expired(&self) -> Result<(), BackupError> {
-        let (Folder { pod, name, path, .. }, (observed, _)) =
-            (&self.folder, self.next_probe().await);
+    async fn delete_expired(&self) -> BackupResult<()> {
+        let Folder { pod, name, path, .. } = &self.folder;
+        let (observed, _) = self.next_probe().await;
         self.check_line(&observed).await?;
         // Backups are kept one extra day, so that retention does not delete the files of a running
         // restore to the oldest restorable point in time.
@@ -449,18 +439,13 @@ impl<'a> DatabaseLoops<'a> {
                 // Retention must still free space, so it falls back to a read-only listing.
                 Err(first) => retire(&self.folder.list().await.map_err(|_| first)?, days),
             };
-        let deleted = delete_all(pod, path, &expired).await;
         if !expired.is_empty() {
+            let deleted = delete_all(pod, path, &expired).await;
             self.known.lock().listed = None;
-        }
-        deleted?;
-        if !expired.is_empty() {
+            deleted?;
             pod.log(format!("retention of {name}: {} objects deleted", expired.len()));
-            let newest = expired
-                .iter()
-                .max()
-                .and_then(|object| object.split('-').next())
-                .unwrap_or_default();
+            let newest = expired.iter().max().and_then(|object| object.split('-').next());
+            let newest = newest.unwrap_or_default();
             self.known.lock().deleted = Some(format!(
                 "at {:.0} retention deleted {} objects in {path}, the newest from {newest}: not \
                  needed to restore the last {days} days",

@@ -3,7 +3,7 @@
 
 use super::{
     backups::Backups,
-    error::BackupError,
+    error::{BackupError, BackupResult},
     keys,
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT},
     restore::RestoreWork,
@@ -33,7 +33,7 @@ pub(super) async fn run(
     pod: &BackupPod,
     databases: &[DatabaseName],
     verify: &[Verification],
-) -> Result<JobOutcome, BackupError> {
+) -> BackupResult<JobOutcome> {
     let at = pod.order.instances.first().ok_or_else(|| {
         BackupError::new(BackupFault::RestoreFailed, "the job spec names no instance")
     })?;
@@ -75,23 +75,18 @@ pub(super) async fn run(
     for database in databases {
         // Setting the database owner fails on a read-only database. DBCC CHECKDB runs anyway.
         if let Err(error) = pod.execute(at, &set_owner(database, &pod.order.login)).await {
-            pod.log(format!("setting the owner of {database}: {}", error));
+            pod.log(format!("setting the owner of {database}: {error}"));
         }
-        let checked = pod
-            .send(&pod.target(at, "check")?, &restore::check(database), LONG_STATEMENT_TIMEOUT)
-            .await;
+        let target = pod.target(at, "check")?;
+        let checked = pod.send(&target, &restore::check(database), LONG_STATEMENT_TIMEOUT).await;
         checked.map_err(|error| {
             error.during(format!("DBCC CHECKDB of {database} as of {}", done.moment))
         })?;
         pod.log(format!("DBCC CHECKDB found no errors in {database}"));
     }
     for verification in verify {
-        let what = format!(
-            "{:?} in {} as of {}",
-            quoted(&verification.query),
-            verification.database,
-            done.moment
-        );
+        let Verification { query, database, .. } = verification;
+        let what = format!("{:?} in {database} as of {}", quoted(query), done.moment);
         verified(pod, at, verification).await.map_err(|error| error.during(&what))?;
         pod.log(format!("{what} passed"));
     }
@@ -106,23 +101,16 @@ async fn verified(
     pod: &BackupPod,
     at: &SqlAddress,
     verification: &Verification,
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     let Verification { database, query, expect } = verification;
     let target =
         Target { database: Some(database.to_string()), kept: false, ..pod.target(at, "verify")? };
-    let value = restore::read_value(
-        &pod.send(&target, &restore::verify(query), VERIFY_QUERY_TIMEOUT).await?,
-    )
-    .map_err(BackupError::unreadable)?;
+    let answer = pod.send(&target, &restore::verify(query), VERIFY_QUERY_TIMEOUT).await?;
+    let value = restore::read_value(&answer).map_err(BackupError::unreadable)?;
     if verification.accepts(&value) {
         return Ok(());
     }
+    let what = format!("returned {:?}, expected {:?}", quoted(&value), quoted(expect));
     let remedy = "restore and inspect that point in time, or correct spec.backup.drill.verify";
-    Err(BackupError::new(
-        BackupFault::RestoreFailed,
-        Message::with_remedy(
-            format!("returned {:?}, expected {:?}", quoted(&value), quoted(expect)),
-            remedy,
-        ),
-    ))
+    Err(BackupError::with_remedy(BackupFault::RestoreFailed, what, remedy))
 }

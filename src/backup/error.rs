@@ -45,7 +45,10 @@ const TRANSIENT_ERRORS: &[i32] = &[
     guard::NOT_WRITABLE,
 ];
 
-#[derive(Clone, Debug)]
+pub(super) type BackupResult<T> = Result<T, BackupError>;
+
+#[derive(Clone, Debug, Default, thiserror::Error)]
+#[error("{message}")]
 pub(super) struct BackupError {
     /// The reason to report. `None`: the error is unclassified, and only `message` describes it.
     pub cause: Option<BackupFault>,
@@ -58,35 +61,22 @@ pub(super) struct BackupError {
     pub needed_bytes: BTreeMap<String, u64>,
 }
 
-impl std::fmt::Display for BackupError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.message.fmt(f)
-    }
-}
-
 impl BackupError {
     pub fn new(cause: BackupFault, message: impl Into<Message>) -> Self {
-        Self {
-            cause: Some(cause),
-            is_transient: cause == BackupFault::StoreUnreachable,
-            number: None,
-            needed_bytes: BTreeMap::new(),
-            message: message.into(),
-        }
+        let is_transient = cause == BackupFault::StoreUnreachable;
+        Self { cause: Some(cause), is_transient, message: message.into(), ..Self::default() }
+    }
+
+    pub fn with_remedy(cause: BackupFault, what: impl Into<String>, remedy: &str) -> Self {
+        Self::new(cause, Message::with_remedy(what, remedy))
     }
 
     pub fn transient(message: impl Into<Message>) -> Self {
-        Self {
-            cause: None,
-            is_transient: true,
-            number: None,
-            needed_bytes: BTreeMap::new(),
-            message: message.into(),
-        }
+        Self { is_transient: true, message: message.into(), ..Self::default() }
     }
 
     pub fn unreadable(why: String) -> Self {
-        Self { is_transient: false, ..Self::transient(format!("unreadable response: {why}")) }
+        Self { message: format!("unreadable response: {why}").into(), ..Self::default() }
     }
 
     pub fn of_store(error: &store::Error, store: &Store) -> Self {
@@ -129,13 +119,7 @@ impl BackupError {
         };
         let message = store::without_signatures(&refusal.to_string());
         let message = Message::new(message.trim_end_matches('.'), remedy);
-        Self {
-            cause,
-            is_transient,
-            number: Some(refusal.number),
-            message,
-            needed_bytes: BTreeMap::new(),
-        }
+        Self { cause, is_transient, number: Some(refusal.number), message, ..Self::default() }
     }
 
     pub fn is(&self, numbers: &[i32]) -> bool {
@@ -164,7 +148,11 @@ impl BackupError {
 
     /// Prefixes the message with the operation that failed.
     pub fn during(self, what: impl std::fmt::Display) -> Self {
-        Self { message: self.message.map_cause(|why| format!("{what}: {why}")), ..self }
+        self.map_cause(|why| format!("{what}: {why}"))
+    }
+
+    pub fn map_cause(self, reword: impl FnOnce(&str) -> String) -> Self {
+        Self { message: self.message.map_cause(reword), ..self }
     }
 
     pub fn problem(self, otherwise: BackupFault) -> Problem {

@@ -2,7 +2,7 @@
 //! because restores and retention take a manifest as proof of a complete backup.
 
 use super::{
-    error::BackupError,
+    error::{BackupError, BackupResult},
     keys,
     pod::{BackupPod, supported},
 };
@@ -12,7 +12,7 @@ use crate::{
         receipt::{self, Catalogue, EPOCHS_PER_ERA, Files, Header, MAX_STRIPES, Orphan, Receipt},
     },
     model::{
-        DatabaseName, Message,
+        DatabaseName,
         backup::{BackupFault, BackupKind, SqlAddress, size_in_words},
     },
     sql::backup::{
@@ -47,13 +47,14 @@ pub(super) fn new_files(primary: &Primary, kind: BackupKind, stripes: u32) -> Fi
     Files::new(primary.now, kind, primary.epoch, stripes, u16::from_le_bytes(random))
 }
 
+/// The manifest of a backup that this primary has just taken.
+pub(super) fn new_receipt(primary: &Primary, files: Files, header: &Header) -> Receipt {
+    Receipt { forced: primary.forced == Some(files.epoch), ..Receipt::new(files, header) }
+}
+
 /// Deletes objects of a database's folder in this order. Stops at the first error, so that no backup
 /// file is deleted while its manifest remains.
-pub(super) async fn delete_all(
-    pod: &BackupPod,
-    path: &str,
-    names: &[String],
-) -> Result<(), BackupError> {
+pub(super) async fn delete_all(pod: &BackupPod, path: &str, names: &[String]) -> BackupResult<()> {
     for object in names {
         // Manifests are deleted first, so a backup file here is unused and its Azure lease may
         // be broken. A lease on a manifest is respected, because SQL Server never leases one.
@@ -61,22 +62,19 @@ pub(super) async fn delete_all(
             true => pod.bucket()?.delete(path, object).await,
             false => pod.bucket()?.delete_leftover(path, object).await,
         };
-        match deleted {
+        let (what, remedy) = match deleted {
+            Ok(()) => continue,
             Err(store::Error::Leased) => {
-                let message =
-                    Message::with_remedy(format!("{path}/{object} is leased"), "release the lease");
-                return Err(BackupError::new(BackupFault::RetentionFailed, message));
+                (format!("{path}/{object} is leased"), "release the lease")
             }
-            Err(error) if error.cause() == BackupFault::StoreRefused => {
-                let remedy = "give the key delete permission, or raise retentionDays above \
-                                  the bucket's lock period";
-                return Err(BackupError::new(
-                    BackupFault::RetentionFailed,
-                    Message::with_remedy(format!("the object store {error}"), remedy),
-                ));
-            }
-            answer => pod.map_store_error(answer)?,
-        }
+            Err(error) if error.cause() == BackupFault::StoreRefused => (
+                format!("the object store {error}"),
+                "give the key delete permission, or raise retentionDays above the bucket's lock \
+                 period",
+            ),
+            failed => return pod.map_store_error(failed),
+        };
+        return Err(BackupError::with_remedy(BackupFault::RetentionFailed, what, remedy));
     }
     Ok(())
 }
@@ -105,7 +103,7 @@ impl<'a> Folder<'a> {
         primary: &Primary,
         database: &BackupHistory,
         kind: BackupKind,
-    ) -> Result<(Receipt, Header), BackupError> {
+    ) -> BackupResult<(Receipt, Header)> {
         supported(&self.pod.order.store, primary.major)?;
         let pod = self.pod;
         pod.check_key_length(primary.major)?;
@@ -118,12 +116,10 @@ impl<'a> Folder<'a> {
         loop {
             let files = new_files(primary, kind, stripes);
             let media = self.media(&files);
-            if media.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH) {
-                let message = Message::with_remedy(
-                    format!("its URL exceeds {MAX_URL_LENGTH} characters"),
-                    "use a shorter path",
-                );
-                return Err(BackupError::new(BackupFault::Unsupported, message).during(what));
+            if media.is_too_long() {
+                let why = format!("{what}: its URL exceeds {MAX_URL_LENGTH} characters");
+                let remedy = "use a shorter path";
+                return Err(BackupError::with_remedy(BackupFault::Unsupported, why, remedy));
             }
             let batch = take::backup(
                 &pod.order.group,
@@ -150,11 +146,9 @@ impl<'a> Folder<'a> {
                     header.certificates = keys.needed;
                     let size = size_in_words(header.bytes);
                     let seconds = header.ended.duration_since(header.began).as_secs_f64();
-                    pod.log(format!(
-                        "{what}: {size} in {seconds:.1} s to {}/{}",
-                        self.path, files.stem
-                    ));
-                    return Ok((Receipt::new(files, &header), header));
+                    let place = format!("{}/{}", self.path, files.stem);
+                    pod.log(format!("{what}: {size} in {seconds:.1} s to {place}"));
+                    return Ok((new_receipt(primary, files, &header), header));
                 }
                 Err(error)
                     if error.is_too_large(pod.order.store.provider, bytes / u64::from(stripes))
@@ -165,11 +159,8 @@ impl<'a> Folder<'a> {
                 // The unique file name is removed from the error, so that every retry reports the
                 // same message.
                 Err(error) => {
-                    return Err(BackupError {
-                        message: error.message.map_cause(|cause| cause.replace(&files.stem, "..")),
-                        ..error
-                    }
-                    .during(what));
+                    let error = error.map_cause(|cause| cause.replace(&files.stem, ".."));
+                    return Err(error.during(what));
                 }
             }
         }
@@ -193,46 +184,33 @@ impl<'a> Folder<'a> {
         &self,
         receipt: &Receipt,
         header: Option<&Header>,
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         let content = serde_json::to_vec(&header).unwrap_or_default();
-        self.pod.map_store_error(self.pod.bucket()?.put(&self.path, &receipt.name(), content).await)
+        self.pod.put(&self.path, &receipt.name(), content).await
     }
 
-    pub async fn list(&self) -> Result<Catalogue, BackupError> {
-        Ok(Catalogue::new(
-            &self.pod.map_store_error(self.pod.bucket()?.list(&self.path, |_| true).await)?,
-        ))
+    pub async fn list(&self) -> BackupResult<Catalogue> {
+        Ok(Catalogue::new(&self.pod.list(&self.path).await?))
     }
 
     /// Reads the header of a backup, and fails if the backup is incomplete. An S3 object appears
     /// only when complete. A failed backup to Azure may leave a partial blob with a valid header,
     /// so blobs need RESTORE VERIFYONLY.
-    async fn header_of_complete(
-        &self,
-        at: &SqlAddress,
-        files: &Files,
-    ) -> Result<Header, BackupError> {
+    async fn header_of_complete(&self, at: &SqlAddress, files: &Files) -> BackupResult<Header> {
         let pod = self.pod;
         let media = self.media(files);
         if !pod.order.store.provider.is_s3() {
-            Box::pin(pod.execute_long(
-                at,
-                &self.path,
-                &take::verify(&media),
-                BACKUP_STALL_TIMEOUT,
-                &|_| (),
-            ))
-            .await?;
+            let batch = take::verify(&media);
+            Box::pin(pod.execute_long(at, &self.path, &batch, BACKUP_STALL_TIMEOUT, &drop)).await?;
         }
-        let answer = pod
-            .send(&pod.target(at, &self.path)?, &take::header(&media), HEADER_READ_TIMEOUT)
-            .await?;
+        let target = pod.target(at, &self.path)?;
+        let answer = pod.send(&target, &take::header(&media), HEADER_READ_TIMEOUT).await?;
         take::read_header(&answer).map_err(BackupError::unreadable)
     }
 
     /// Lists the folder, and writes the missing manifest of each complete backup. A failover or a
     /// killed pod can leave a backup without a manifest.
-    pub async fn refresh(&self, at: &SqlAddress) -> Result<Catalogue, BackupError> {
+    pub async fn refresh(&self, at: &SqlAddress) -> BackupResult<Catalogue> {
         let pod = self.pod;
         let catalogue = self.list().await?;
         let mut changed = false;
@@ -245,22 +223,19 @@ impl<'a> Folder<'a> {
         };
         for Orphan { files, .. } in catalogue.orphans.iter().filter(may_count) {
             pod.set_credential(at, &self.credential).await?;
+            let place = format!("{}/{}", self.path, files.stem);
             match self.header_of_complete(at, files).await {
                 Ok(header) => {
                     self.write_manifest(&Receipt::new(files.clone(), &header), Some(&header))
                         .await?;
-                    pod.log(format!(
-                        "wrote the missing backup manifest for {}/{}",
-                        self.path, files.stem
-                    ));
+                    pod.log(format!("wrote the missing backup manifest for {place}"));
                     changed = true;
                 }
                 // An unreadable file must not block all later backups. The next listing retries the
                 // file.
-                Err(error) => pod.log(format!(
-                    "cannot write a backup manifest for {}/{}: {}",
-                    self.path, files.stem, error
-                )),
+                Err(error) => {
+                    pod.log(format!("cannot write a backup manifest for {place}: {error}"))
+                }
             }
         }
         if changed { self.list().await } else { Ok(catalogue) }

@@ -4,7 +4,7 @@
 use super::{
     backups::Backups,
     database::StreamContext,
-    error::BackupError,
+    error::BackupResult,
     line::write_record,
     pod::BackupPod,
     predecessors::{self, EarlierVersion},
@@ -47,14 +47,14 @@ pub(super) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
             }
             // An outage of the store is already reported as a failure of the log backups.
             Err(error) => {
-                pod.log(format!("listing backup lines: {}", error));
+                pod.log(format!("listing backup lines: {error}"));
                 soon
             }
         };
     }
 }
 
-async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, BackupError> {
+async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> BackupResult<Inventory> {
     let at = (pod.world.now)();
     let own = shared.checked.lock().await.as_ref().map(|checked| checked.line.clone());
     let mut backups = Backups::list(pod, &pod.order.group).await?;
@@ -80,7 +80,9 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<Inventory, 
             Some(stored) if stored.owner != record.owner => *shared.checked.lock().await = None,
             Some(stored) => {
                 let recorded = backups.lines.get(&name).and_then(|line| line.recorded);
-                if recorded.is_some_and(|it| at.duration_since(it) >= RECORD_RENEWAL_INTERVAL) {
+                if recorded
+                    .is_some_and(|recorded| at.duration_since(recorded) >= RECORD_RENEWAL_INTERVAL)
+                {
                     write_record(pod, &name, stored).await?;
                 }
             }

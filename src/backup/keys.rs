@@ -1,9 +1,12 @@
 //! The certificates of encrypted databases and backups.
 
-use super::{error::BackupError, pod::BackupPod};
+use super::{
+    error::{BackupError, BackupResult},
+    pod::BackupPod,
+};
 use crate::{
     model::{
-        DatabaseName, Message,
+        DatabaseName,
         backup::{BackupFault, KEY_FOLDER, SqlAddress},
     },
     sql::{
@@ -30,7 +33,7 @@ pub(super) async fn for_backup(
     pod: &BackupPod,
     at: &SqlAddress,
     database: &DatabaseName,
-) -> Result<BackupKeys, BackupError> {
+) -> BackupResult<BackupKeys> {
     let mut keys = BackupKeys::default();
     if pod.order.certificates.is_empty() {
         return Ok(keys);
@@ -42,7 +45,7 @@ pub(super) async fn for_backup(
             key_files::public_thumbprint(|key| file(pod, secret, key)).map_err(|why| {
                 BackupError::new(BackupFault::BackupFailed, format!("in Secret {secret}, {why}"))
             })?;
-        let Some(installed) = found.certificates.remove(&thumbprint).filter(|it| it.is_granted)
+        let Some(installed) = found.certificates.remove(&thumbprint).filter(|key| key.is_granted)
         else {
             return Err(BackupError::transient(format!(
                 "the certificate of Secret {secret} is not installed; see condition KeysAvailable"
@@ -60,22 +63,22 @@ pub(super) async fn require(
     pod: &BackupPod,
     at: &SqlAddress,
     needed: &[String],
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     if needed.is_empty() {
         return Ok(());
     }
     let found = pod.query(at, certificate::QUERY, certificate::read).await?;
-    let Some(missing) = needed.iter().find(|it| !found.has_private_key(it)) else { return Ok(()) };
-    let message = Message::with_remedy(
-        format!("it needs certificate {missing:.40}"),
-        "list its Secret in spec.encryption.certificates",
-    );
-    Err(BackupError::new(BackupFault::KeyNotInBackup, message))
+    let Some(missing) = needed.iter().find(|thumbprint| !found.has_private_key(thumbprint)) else {
+        return Ok(());
+    };
+    let what = format!("it needs certificate {missing:.40}");
+    let remedy = "list its Secret in spec.encryption.certificates";
+    Err(BackupError::with_remedy(BackupFault::KeyNotInBackup, what, remedy))
 }
 
 /// Installs the certificates on a drill's temporary instance. They come from the Secrets and not
 /// from a replica, so the drill proves that the Secrets are enough for a restore.
-pub(super) async fn install(pod: &BackupPod, at: &SqlAddress) -> Result<(), BackupError> {
+pub(super) async fn install(pod: &BackupPod, at: &SqlAddress) -> BackupResult<()> {
     for secret in &pod.order.certificates {
         let during = |error: BackupError| error.during(format!("installing Secret {secret}"));
         let given = key_files::parse(|key| file(pod, secret, key))

@@ -9,7 +9,11 @@
 //! skips all of this. No backup is taken before `find` has returned, so two histories never share a
 //! folder.
 
-use super::{error::BackupError, folder::Folder, pod::BackupPod};
+use super::{
+    error::{BackupError, BackupResult},
+    folder::Folder,
+    pod::BackupPod,
+};
 use crate::{
     decide::backup::{
         chain::Chain,
@@ -62,11 +66,13 @@ pub(super) async fn read_records(
     pod: &BackupPod,
     group: &GroupName,
     lines: &mut Lines,
-) -> Result<Withheld, BackupError> {
+) -> BackupResult<Withheld> {
     let bucket = pod.bucket()?;
     let folder = format!("{group}/{RECORDS}");
     let mut withheld = Withheld::new();
-    for object in pod.map_store_error(bucket.list(&folder, |it| !it.name.contains('/')).await)? {
+    for object in
+        pod.map_store_error(bucket.list(&folder, |file| !file.name.contains('/')).await)?
+    {
         if let Some((line, note)) = LineNote::parse(&object.name) {
             lines.add_note(line, note);
         }
@@ -102,10 +108,10 @@ pub(super) async fn write_record(
     pod: &BackupPod,
     name: &str,
     record: &LineRecord,
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     let folder = format!("{}/{RECORDS}", pod.order.group);
     let content = serde_json::to_vec_pretty(record).unwrap_or_default();
-    pod.map_store_error(pod.bucket()?.put(&folder, &format!("{name}.json"), content).await)
+    pod.put(&folder, &format!("{name}.json"), content).await
 }
 
 /// Notes in the store whether users have left the group, and which group had them before. That
@@ -114,13 +120,13 @@ pub(super) async fn write_notes(
     pod: &BackupPod,
     own: &mut OwnLine,
     primary: &Primary,
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     let Some(role) = primary.role else { return Ok(()) };
-    let predecessor = pod.order.predecessor.as_ref().map(|it| &it.group);
+    let predecessor = pod.order.predecessor.as_ref().map(|earlier| &earlier.group);
     let folder = format!("{}/{RECORDS}", pod.order.group);
     while let Some(note) = own.lines.missing_note(&own.name, role, predecessor) {
         let name = note.name(&own.name);
-        pod.map_store_error(pod.bucket()?.put(&folder, &name, Vec::new()).await)?;
+        pod.put(&folder, &name, Vec::new()).await?;
         pod.log(format!("wrote {folder}/{name}"));
         own.lines.add_note(&own.name, note);
     }
@@ -131,16 +137,12 @@ pub(super) async fn find(
     pod: &BackupPod,
     primary: &Primary,
     databases: &Databases,
-) -> Result<OwnLine, BackupError> {
+) -> BackupResult<OwnLine> {
     let life = &primary.life;
     let mut lines = Lines::default();
     let Some(owner) = &pod.order.owner else {
-        return Ok(OwnLine {
-            name: life.clone(),
-            record: None,
-            unchecked: Unchecked::new(),
-            lines,
-        });
+        let unchecked = Unchecked::new();
+        return Ok(OwnLine { name: life.clone(), record: None, unchecked, lines });
     };
     let withheld = read_records(pod, &pod.order.group, &mut lines).await?;
     if let Some(own) = lines
@@ -153,7 +155,8 @@ pub(super) async fn find(
     }
     // A key that may not read would begin another line with every attempt.
     let newest = lines.newest().into_iter().max_by_key(|line| line.recorded);
-    if let Some(error @ store::Error::Refused(_)) = newest.and_then(|it| withheld.get(&it.name)) {
+    if let Some(error @ store::Error::Refused(_)) = newest.and_then(|line| withheld.get(&line.name))
+    {
         return pod.map_store_error(Err(error.clone()));
     }
     let (written, restored) = parent_lines(pod, life).await?;
@@ -169,7 +172,7 @@ pub(super) async fn find(
     // older versions of Quorate (format 2) already wrote backups under that name.
     let mut name = life.clone();
     let mut is_free =
-        lines.get(life).is_none() && written.as_ref().is_none_or(|it| it.line == *life);
+        lines.get(life).is_none() && written.as_ref().is_none_or(|parent| parent.line == *life);
     loop {
         if is_free && let Some(unchecked) = compare(pod, &name, primary, databases).await? {
             drop_other_credentials(pod, &name, &lines, life).await;
@@ -193,31 +196,29 @@ async fn compare(
     line: &str,
     primary: &Primary,
     databases: &Databases,
-) -> Result<Option<Unchecked>, BackupError> {
+) -> BackupResult<Option<Unchecked>> {
     let mut unchecked = Unchecked::new();
     for (name, database) in databases {
-        let error = match Folder::new(pod, line, name, database).list().await {
-            Err(error) if error.cause == Some(BackupFault::Unsupported) => error,
-            listed => match lines::is_ahead(
-                &Chain::new(&listed?.receipts),
-                primary,
-                database,
-                (pod.world.now)(),
-            ) {
-                Some(true) => {
-                    pod.log(format!(
-                        "skipping backup line {line}: it has backups of {name} unknown to the \
-                         primary"
-                    ));
-                    return Ok(None);
-                }
-                Some(false) => continue,
-                None => BackupError::transient(format!(
-                    "{name} reports no log position; it may be recovering"
-                )),
-            },
+        let chain = match Folder::new(pod, line, name, database).list().await {
+            Err(error) if error.cause == Some(BackupFault::Unsupported) => {
+                unchecked.insert(name.clone(), error);
+                continue;
+            }
+            listed => Chain::new(&listed?.receipts),
         };
-        unchecked.insert(name.clone(), error);
+        match lines::is_ahead(&chain, primary, database, (pod.world.now)()) {
+            Some(true) => {
+                pod.log(format!(
+                    "skipping backup line {line}: it has backups of {name} unknown to the primary"
+                ));
+                return Ok(None);
+            }
+            Some(false) => {}
+            None => {
+                let why = format!("{name} reports no log position; it may be recovering");
+                unchecked.insert(name.clone(), BackupError::transient(why));
+            }
+        }
     }
     Ok(Some(unchecked))
 }
@@ -228,7 +229,7 @@ async fn compare(
 async fn parent_lines(
     pod: &BackupPod,
     life: &str,
-) -> Result<(Option<Parent>, Option<Parent>), BackupError> {
+) -> BackupResult<(Option<Parent>, Option<Parent>)> {
     let (primary, _) = pod.primary().await?;
     let own = match pod.query(primary, reports::ALL, reports::read).await {
         Err(error) if error.is(&[NO_TABLE]) => BTreeMap::new(),
@@ -239,22 +240,14 @@ async fn parent_lines(
         others.map(|at| timeout(REPORT_QUERY_TIMEOUT, pod.query(at, reports::ALL, reports::read)));
     let mut written = Vec::new();
     let mut restored = Vec::new();
-    for report in join_all(asked)
-        .await
-        .into_iter()
-        .flatten()
-        .flatten()
-        .chain([own])
-        .flat_map(BTreeMap::into_values)
-    {
+    let answered = join_all(asked).await.into_iter().flatten().flatten();
+    for report in answered.chain([own]).flat_map(BTreeMap::into_values) {
         match report {
             BackupReport::Protection(report)
                 if report.place == pod.order.store.place() && report.to.is_some() =>
             {
-                written.push(Parent {
-                    line: report.line.unwrap_or_else(|| life.into()),
-                    at: report.to,
-                });
+                let line = report.line.unwrap_or_else(|| life.into());
+                written.push(Parent { line, at: report.to });
             }
             BackupReport::Restoring { moment, line: Some(line), .. } => {
                 restored.push(Parent { line, at: Some(moment) })
@@ -273,10 +266,10 @@ async fn drop_other_credentials(pod: &BackupPod, own: &str, lines: &Lines, life:
     let others =
         lines.newest().into_iter().map(|line| line.name.as_str()).chain([life]).map(credential);
     let batch: String = others
-        .filter(|it| *it != credential(own))
-        .map(|it| url::drop_credential(&it) + "\n")
+        .filter(|name| *name != credential(own))
+        .map(|name| url::drop_credential(&name) + "\n")
         .collect();
     if !batch.is_empty() {
-        join_all(pod.order.instances.iter().map(|at| pod.execute_best_effort(at, &batch))).await;
+        pod.execute_everywhere(&batch).await;
     }
 }

@@ -42,25 +42,17 @@ use pod::BackupPod;
 /// returns.
 pub async fn run(order: PodOrder, world: World) -> JobOutcome {
     let pod = BackupPod::new(order, world);
-    let (ended, otherwise) = match &pod.order.task {
+    let ended = match &pod.order.task {
         PodTask::Stream(policy) => match Box::pin(stream::run(&pod, policy)).await {},
-        PodTask::Once { keep_days } => {
-            (Box::pin(once::run(&pod, *keep_days)).await, BackupFault::BackupFailed)
-        }
-        PodTask::LogBackup => (Box::pin(once::logs(&pod)).await, BackupFault::BackupFailed),
-        PodTask::Restore(order) => {
-            (Box::pin(restore::run(&pod, order)).await, BackupFault::RestoreFailed)
-        }
-        PodTask::Import(order) => {
-            (Box::pin(import::run(&pod, order)).await, BackupFault::RestoreFailed)
-        }
-        PodTask::Check(known) => {
-            (Box::pin(check::run(&pod, known)).await, BackupFault::RestoreFailed)
-        }
+        PodTask::Once { keep_days } => Box::pin(once::run(&pod, *keep_days)).await,
+        PodTask::LogBackup => Box::pin(once::logs(&pod)).await,
+        PodTask::Restore(order) => Box::pin(restore::run(&pod, order)).await,
+        PodTask::Import(order) => Box::pin(import::run(&pod, order)).await,
+        PodTask::Check(known) => Box::pin(check::run(&pod, known)).await,
         PodTask::Transfer(order) => return Box::pin(transfer::run(&pod, order)).await,
-        PodTask::Drill { databases, verify } => {
-            (Box::pin(drill::run(&pod, databases, verify)).await, BackupFault::RestoreFailed)
-        }
+        PodTask::Drill { databases, verify } => Box::pin(drill::run(&pod, databases, verify)).await,
     };
+    let is_backup = matches!(pod.order.task, PodTask::Once { .. } | PodTask::LogBackup);
+    let otherwise = if is_backup { BackupFault::BackupFailed } else { BackupFault::RestoreFailed };
     ended.unwrap_or_else(|error| JobOutcome::Failed(error.problem(otherwise)))
 }

@@ -1,9 +1,15 @@
 //! A pod's access to the SQL Server instances and the object store. Mounted Secrets are read again
 //! for each use, because they can change while the pod runs.
 
-use super::{BackupMetrics, error::BackupError};
+use super::{
+    BackupMetrics,
+    error::{BackupError, BackupResult},
+};
 use crate::{
-    decide::backup::due::{BackupHistory, Primary},
+    decide::backup::{
+        due::{BackupHistory, Primary},
+        receipt::StoredObject,
+    },
     model::{
         DatabaseName, Message,
         backup::{
@@ -87,7 +93,7 @@ impl BackupPod {
         (self.world.say)(line.as_ref());
     }
 
-    fn credentials(&self) -> Result<StoreCredentials, BackupError> {
+    fn credentials(&self) -> BackupResult<StoreCredentials> {
         let file = |key: &str| {
             (self.world.read)(&format!("{}/{key}", self.store_folder)).unwrap_or_default()
         };
@@ -97,19 +103,25 @@ impl BackupPod {
         })
     }
 
-    pub fn bucket(&self) -> Result<Arc<Bucket>, BackupError> {
+    pub fn bucket(&self) -> BackupResult<Arc<Bucket>> {
         let credentials = self.credentials()?;
         let mut kept = self.bucket.lock();
         if let Some((_, bucket)) = kept.as_ref().filter(|(known, _)| *known == credentials) {
             return Ok(bucket.clone());
         }
-        let bucket = Arc::new(self.map_store_error(Bucket::new(
-            &self.order.store,
-            &credentials,
-            self.world.dialer.clone(),
-        ))?);
+        let bucket = Bucket::new(&self.order.store, &credentials, self.world.dialer.clone());
+        let bucket = Arc::new(self.map_store_error(bucket)?);
         *kept = Some((credentials, bucket.clone()));
         Ok(bucket)
+    }
+
+    /// All objects in a folder of the store.
+    pub async fn list(&self, folder: &str) -> BackupResult<Vec<StoredObject>> {
+        self.map_store_error(self.bucket()?.list(folder, |_| true).await)
+    }
+
+    pub async fn put(&self, folder: &str, name: &str, content: Vec<u8>) -> BackupResult<()> {
+        self.map_store_error(self.bucket()?.put(folder, name, content).await)
     }
 
     pub fn key_expires(&self) -> Option<Timestamp> {
@@ -120,7 +132,8 @@ impl BackupPod {
     /// token is used anyway, because the pod's clock may differ from the store's.
     pub fn key_problem(&self) -> Option<Problem> {
         let secret = &self.order.store.secret;
-        if let Some(start) = self.credentials().ok()?.starts().filter(|it| *it > (self.world.now)())
+        if let Some(start) =
+            self.credentials().ok()?.starts().filter(|start| *start > (self.world.now)())
         {
             let message = Message::with_remedy(
                 format!("the {SAS_TOKEN} in Secret {secret} is valid only from {start:.0}"),
@@ -134,16 +147,13 @@ impl BackupPod {
             left if left.is_positive() => (BackupFault::StoreKeyExpires, "expires"),
             _ => (BackupFault::StoreRefused, "expired"),
         };
-        let message = Message::with_remedy(
-            format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}"),
-            "replace it",
-        );
-        Some(Problem::new(cause, message))
+        let what = format!("the {SAS_TOKEN} in Secret {secret} {verb} at {end:.0}");
+        Some(Problem::new(cause, Message::with_remedy(what, "replace it")))
     }
 
     /// Converts an error of the object store. If the cause is a SAS token that has expired or is
     /// not valid yet, the message says so.
-    pub fn map_store_error<T>(&self, answer: Result<T, store::Error>) -> Result<T, BackupError> {
+    pub fn map_store_error<T>(&self, answer: Result<T, store::Error>) -> BackupResult<T> {
         answer.map_err(|error| match self.key_problem() {
             Some(Problem { cause, message, .. }) if cause == error.cause() => {
                 BackupError::new(cause, message)
@@ -154,7 +164,7 @@ impl BackupPod {
 
     /// The connection settings for an instance. `lane` names the SQL session: batches that pass the
     /// same name share one connection, and run one after another.
-    pub fn target(&self, at: &SqlAddress, lane: &str) -> Result<Target, BackupError> {
+    pub fn target(&self, at: &SqlAddress, lane: &str) -> BackupResult<Target> {
         let file = |path: &str| {
             (self.world.read)(path).map_err(|why| BackupError::transient(format!("{path}: {why}")))
         };
@@ -179,14 +189,14 @@ impl BackupPod {
         target: &Target,
         batch: &str,
         within: Duration,
-    ) -> Result<Answer, BackupError> {
+    ) -> BackupResult<Answer> {
         Box::pin(self.servers.run(target, batch, within))
             .await
             .map_err(|error| BackupError::of_sql(&error, &self.order.store))
     }
 
     /// Runs a T-SQL batch that is expected to finish within `SHORT_BATCH_TIMEOUT`.
-    pub async fn execute(&self, at: &SqlAddress, batch: &str) -> Result<Answer, BackupError> {
+    pub async fn execute(&self, at: &SqlAddress, batch: &str) -> BackupResult<Answer> {
         self.send(&self.target(at, "short")?, batch, SHORT_BATCH_TIMEOUT).await
     }
 
@@ -195,12 +205,17 @@ impl BackupPod {
         let _ = timeout(ROLE_QUERY_TIMEOUT, self.execute(at, batch)).await;
     }
 
+    /// Runs a best-effort batch on all instances at once.
+    pub async fn execute_everywhere(&self, batch: &str) {
+        join_all(self.order.instances.iter().map(|at| self.execute_best_effort(at, batch))).await;
+    }
+
     pub async fn query<T>(
         &self,
         at: &SqlAddress,
         batch: &str,
         read: fn(&Answer) -> Result<T, String>,
-    ) -> Result<T, BackupError> {
+    ) -> BackupResult<T> {
         read(&self.execute(at, batch).await?).map_err(BackupError::unreadable)
     }
 
@@ -208,7 +223,7 @@ impl BackupPod {
     pub async fn databases(
         &self,
         at: &SqlAddress,
-    ) -> Result<BTreeMap<DatabaseName, BackupHistory>, BackupError> {
+    ) -> BackupResult<BTreeMap<DatabaseName, BackupHistory>> {
         let mut databases =
             self.query(at, &probe::databases(&self.order.group), probe::read_databases).await?;
         for (name, database) in databases.iter_mut().filter(|(_, database)| database.has_containers)
@@ -225,7 +240,7 @@ impl BackupPod {
 
     /// SQL Server 2019 takes a SAS of at most 256 characters (SQL Server docs, "SQL Server backup to
     /// URL for Azure Blob Storage").
-    pub fn check_key_length(&self, major: u32) -> Result<(), BackupError> {
+    pub fn check_key_length(&self, major: u32) -> BackupResult<()> {
         let length = self.credentials()?.for_sql_server().reveal().len();
         let Store { provider, secret, .. } = &self.order.store;
         if provider.is_s3() || major > 15 || length <= 256 {
@@ -242,26 +257,23 @@ impl BackupPod {
     }
 
     /// Creates or updates the SQL Server credential with the store's key on an instance.
-    pub async fn set_credential(&self, at: &SqlAddress, name: &str) -> Result<(), BackupError> {
-        let batch = url::set_credential(
-            self.order.store.provider,
-            name,
-            &self.credentials()?.for_sql_server(),
-        );
+    pub async fn set_credential(&self, at: &SqlAddress, name: &str) -> BackupResult<()> {
+        let key = self.credentials()?.for_sql_server();
+        let batch = url::set_credential(self.order.store.provider, name, &key);
         self.execute(at, &batch).await.map(drop)
     }
 
-    /// Drops the SQL Server credential with which a restore read the store, unless the group's
-    /// backups use the same credential.
-    pub async fn drop_reading_credential(&self, at: &SqlAddress, name: &str) {
+    /// Drops the SQL Server credential with which a restore read the store on all instances, unless
+    /// the group's backups use the same credential.
+    pub async fn drop_reading_credential(&self, name: &str) {
         if !self.order.keeps_credential {
-            self.execute_best_effort(at, &url::drop_credential(name)).await;
+            self.execute_everywhere(&url::drop_credential(name)).await;
         }
     }
 
     /// Finds the primary. Every instance is queried, because a partitioned former primary may still
     /// report that role. Of several primaries, the one with the highest epoch is returned.
-    pub async fn primary(&self) -> Result<(&SqlAddress, Primary), BackupError> {
+    pub async fn primary(&self) -> BackupResult<(&SqlAddress, Primary)> {
         let batch = &probe::primary(&self.order.group);
         let asked = self.order.instances.iter().map(|at| async move {
             let answer = self.send(&self.target(at, "role")?, batch, ROLE_QUERY_TIMEOUT).await?;
@@ -272,7 +284,7 @@ impl BackupPod {
         for (at, answer) in self.order.instances.iter().zip(join_all(asked).await) {
             match answer {
                 Ok(primary) => primaries.extend(primary.map(|primary| (at, primary))),
-                Err(error) => why = format!("{why}; {}: {}", at.host, error),
+                Err(error) => why = format!("{why}; {}: {error}", at.host),
             }
         }
         primaries
@@ -290,11 +302,10 @@ impl BackupPod {
         batch: &str,
         stall: Duration,
         progress: &(dyn Fn(f64) + Sync),
-    ) -> Result<Answer, BackupError> {
+    ) -> BackupResult<Answer> {
         let target = self.target(at, lane)?;
-        let session =
-            probe::read_session(&self.send(&target, probe::SESSION, SHORT_BATCH_TIMEOUT).await?)
-                .map_err(BackupError::unreadable)?;
+        let answer = self.send(&target, probe::SESSION, SHORT_BATCH_TIMEOUT).await?;
+        let session = probe::read_session(&answer).map_err(BackupError::unreadable)?;
         let watch = async {
             let mut last = (0.0, 0);
             let mut progressed = Instant::now();
@@ -321,18 +332,18 @@ impl BackupPod {
     }
 
     /// Retries `attempt` after transient errors, for up to [`JOB_RETRY_TIMEOUT`].
-    pub async fn retry<T, F: Future<Output = Result<T, BackupError>>>(
+    pub async fn retry<T, F: Future<Output = BackupResult<T>>>(
         &self,
         attempt: impl Fn() -> F,
-    ) -> Result<T, BackupError> {
+    ) -> BackupResult<T> {
         self.retry_for(JOB_RETRY_TIMEOUT, attempt).await
     }
 
-    pub async fn retry_for<T, F: Future<Output = Result<T, BackupError>>>(
+    pub async fn retry_for<T, F: Future<Output = BackupResult<T>>>(
         &self,
         limit: Duration,
         attempt: impl Fn() -> F,
-    ) -> Result<T, BackupError> {
+    ) -> BackupResult<T> {
         let mut waited = Duration::ZERO;
         let mut reported = Message::default();
         loop {
@@ -355,14 +366,11 @@ impl BackupPod {
 }
 
 /// Refuses S3 on SQL Server versions before 2022, which cannot use it.
-pub(super) fn supported(store: &Store, major: u32) -> Result<(), BackupError> {
-    let message = Message::with_remedy(
-        "S3 needs SQL Server 2022 or later",
-        "use a newer image, or Azure Blob Storage",
-    );
+pub(super) fn supported(store: &Store, major: u32) -> BackupResult<()> {
     if store.provider.is_s3() && major < 16 {
-        Err(BackupError::new(BackupFault::Unsupported, message))
-    } else {
-        Ok(())
+        let what = "S3 needs SQL Server 2022 or later";
+        let remedy = "use a newer image, or Azure Blob Storage";
+        return Err(BackupError::with_remedy(BackupFault::Unsupported, what, remedy));
     }
+    Ok(())
 }

@@ -5,7 +5,7 @@
 //! comes from that predecessor alone. A later one begins with the predecessor's backups, and goes
 //! on with the group's own log backups.
 
-use super::{backups::Backups, error::BackupError, replay::RestoreChain};
+use super::{backups::Backups, error::BackupResult, replay::RestoreChain};
 use crate::{
     decide::backup::{archive::Archive, lines::History},
     model::{Message, backup::Source, line::Predecessor},
@@ -26,12 +26,12 @@ pub(super) struct EarlierVersion<'a> {
 pub(super) async fn list<'a>(
     own: &Backups<'a>,
     history: &History,
-) -> Result<Vec<EarlierVersion<'a>>, BackupError> {
+) -> BackupResult<Vec<EarlierVersion<'a>>> {
     let mut all = Vec::<EarlierVersion<'_>>::new();
     let mut next = own.lines.predecessor(history);
     // A group's name may be used again, so only the times end the walk.
     while let Some((namespace, Predecessor { group, until })) =
-        next.filter(|(_, it)| all.last().is_none_or(|later| it.until < later.until))
+        next.filter(|(_, earlier)| all.last().is_none_or(|later| earlier.until < later.until))
     {
         let backups = Backups::open(own.pod, &group).await?;
         let history = backups.lines.before(&namespace, until);
@@ -45,11 +45,11 @@ pub(super) async fn list<'a>(
 pub(super) async fn with_line<'a>(
     own: &Backups<'a>,
     line: Option<&str>,
-) -> Result<Option<Backups<'a>>, BackupError> {
+) -> BackupResult<Option<Backups<'a>>> {
     let Some(line) = line.filter(|line| own.lines.get(line).is_none()) else { return Ok(None) };
     let Ok(history) = own.history(None, false) else { return Ok(None) };
-    let mut all = list(own, &history).await?.into_iter().map(|it| it.backups);
-    Ok(all.find(|it| it.lines.get(line).is_some()))
+    let mut all = list(own, &history).await?.into_iter().map(|version| version.backups);
+    Ok(all.find(|backups| backups.lines.get(line).is_some()))
 }
 
 /// The restore chain of a database, from the group's `archive` or through its predecessors. The
@@ -59,7 +59,7 @@ pub(super) async fn find_chain(
     history: &History,
     archive: Archive,
     source: &Source,
-) -> Result<Result<RestoreChain, Message>, BackupError> {
+) -> BackupResult<Result<RestoreChain, Message>> {
     let Source { database, moment, era, .. } = source;
     let missing = |backups: &Backups<'_>, why: Message| {
         let era = era.map(|era| format!(" for era {era}")).unwrap_or_default();
@@ -83,9 +83,8 @@ pub(super) async fn find_chain(
     let earlier = match listed {
         // The key may lack the right to read another group's folder.
         Err(error) if !error.is_transient => {
-            return Ok(Err(
-                why.and(error.during("the backups of earlier versions cannot be read").message)
-            ));
+            let error = error.during("the backups of earlier versions cannot be read");
+            return Ok(Err(why.and(error.message)));
         }
         listed => listed?,
     };

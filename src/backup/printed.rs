@@ -3,7 +3,7 @@
 
 use super::{
     backups::Backups,
-    error::BackupError,
+    error::{BackupError, BackupResult},
     pod::{BackupPod, World},
     predecessors,
     replay::Replay,
@@ -47,7 +47,7 @@ pub async fn restore_script(
 async fn script(
     pod: &BackupPod,
     databases: &BTreeMap<DatabaseName, Source>,
-) -> Result<String, BackupError> {
+) -> BackupResult<String> {
     let PodOrder { store, group, .. } = &pod.order;
     let backups = Backups::list(pod, group).await?;
     let mut all = Vec::new();

@@ -4,7 +4,7 @@
 
 use super::{
     copy::{MissingBackup, ROLLED_BEYOND, RestoreWatcher, RestoredCopy},
-    error::BackupError,
+    error::{BackupError, BackupResult},
     keys,
     pod::BackupPod,
 };
@@ -155,25 +155,24 @@ impl<'a> Replay<'a> {
         format!("the {} backup {}/{}", files.kind, self.folder_of(step), files.stem)
     }
 
-    async fn read_manifest(&self, step: &RestoreStep) -> Result<Vec<u8>, BackupError> {
-        self.pod.map_store_error(
-            self.pod.bucket()?.get(self.folder_of(step), &step.receipt.name()).await,
-        )
+    async fn read_manifest(&self, step: &RestoreStep) -> BackupResult<Vec<u8>> {
+        let content = self.pod.bucket()?.get(self.folder_of(step), &step.receipt.name()).await;
+        self.pod.map_store_error(content)
     }
 
-    async fn header(&self, step: &RestoreStep) -> Result<Header, BackupError> {
+    async fn header(&self, step: &RestoreStep) -> BackupResult<Header> {
         serde_json::from_slice(&self.read_manifest(step).await?)
             .map_err(|error| BackupError::unreadable(format!("backup manifest: {error}")))
     }
 
     /// The T-SQL batch that recovers the database. In a drill, or if the database is restored under
     /// a new name, change data capture and Service Broker stay off.
-    pub async fn recovery(&self, in_group: bool) -> Result<String, BackupError> {
+    pub async fn recovery(&self, in_group: bool) -> BackupResult<String> {
         let is_original = in_group && !self.is_renamed;
         Ok(restore::recover(&self.name, is_original, is_original && self.had_broker().await?))
     }
 
-    pub async fn had_broker(&self) -> Result<bool, BackupError> {
+    pub async fn had_broker(&self) -> BackupResult<bool> {
         let mut broker = None;
         // A manifest that was rebuilt from the backup's header, as after a failover, lacks the
         // Service Broker flag. So the last backup's manifest is tried first, then the full
@@ -202,12 +201,10 @@ impl<'a> Replay<'a> {
 
     /// The lowest major version of SQL Server that can restore these backups, and the thumbprints
     /// of the certificates needed to restore them.
-    async fn requirements(&self) -> Result<(u32, BTreeSet<String>), BackupError> {
+    async fn requirements(&self) -> BackupResult<(u32, BTreeSet<String>)> {
         let Some(last) = self.plan.steps.last() else { return Ok(Default::default()) };
-        let header = self
-            .header(last)
-            .await
-            .map_err(|error| self.of_database(error.during(self.title(last))))?;
+        let header = self.header(last).await;
+        let header = header.map_err(|error| self.of_database(error.during(self.title(last))))?;
         let mut certificates = BTreeSet::from_iter(header.certificates);
         for data in self.plan.steps.iter().filter(|step| step.receipt.files.kind != BackupKind::Log)
         {
@@ -221,7 +218,7 @@ impl<'a> Replay<'a> {
 
     /// Checks that the instance has the SQL Server version and the certificates that the backups
     /// need. Returns the bytes that the database will take on the data volume.
-    pub async fn preflight(&self, at: &SqlAddress, site: &Site) -> Result<u64, BackupError> {
+    pub async fn preflight(&self, at: &SqlAddress, site: &Site) -> BackupResult<u64> {
         let Some(last) = self.plan.steps.last() else { return Ok(0) };
         let (major, certificates) = self.requirements().await?;
         let check = async {
@@ -237,17 +234,17 @@ impl<'a> Replay<'a> {
 
     /// Names the database in an error that names a backup.
     fn of_database(&self, error: BackupError) -> BackupError {
-        BackupError { message: error.message.prefixed(format!("{} from ", self.name)), ..error }
+        error.map_cause(|cause| format!("{} from {cause}", self.name))
     }
 
-    async fn missing(&self, step: &RestoreStep) -> Result<MissingBackup<'_>, BackupError> {
+    async fn missing(&self, step: &RestoreStep) -> BackupResult<MissingBackup<'_>> {
         let title = self.title(step);
         let stop = self.stop(step).await.map_err(|error| error.during(&title))?;
         Ok(MissingBackup { statement: RestoreStatement { stop, ..self.statement(step) }, title })
     }
 
     /// The restore chain in the form that the printed T-SQL script needs.
-    pub async fn printed(&self) -> Result<PrintedDatabase, BackupError> {
+    pub async fn printed(&self) -> BackupResult<PrintedDatabase> {
         let (major, certificates) = self.requirements().await?;
         let mut backups = Vec::new();
         for step in &self.plan.steps {
@@ -256,13 +253,10 @@ impl<'a> Replay<'a> {
             backups.push(PrintedBackup { kind, media, last: step.receipt.last, stop });
         }
         let requested = self.requested.map(|moment| moment.to_string()).unwrap_or_default();
+        let origin = short(&format!("{} {requested}", self.folder));
         Ok(PrintedDatabase {
             name: self.name.clone(),
-            stem: format!(
-                "{}-{}",
-                plain(&self.name),
-                short(&format!("{} {requested}", self.folder))
-            ),
+            stem: format!("{}-{origin}", plain(&self.name)),
             moment: self.plan.moment,
             backups,
             major,
@@ -274,7 +268,7 @@ impl<'a> Replay<'a> {
 
     /// The STOPAT time for a backup, in the local time of the instance that took the backup.
     /// `None`: the whole backup is restored.
-    async fn stop(&self, step: &RestoreStep) -> Result<Option<Timestamp>, BackupError> {
+    async fn stop(&self, step: &RestoreStep) -> BackupResult<Option<Timestamp>> {
         if !step.stops {
             return Ok(None);
         }
@@ -286,14 +280,15 @@ impl<'a> Replay<'a> {
     /// Refuses a point in time that falls into a log backup during which the UTC offset changed, as
     /// for daylight saving time. STOPAT takes local time, which cannot be computed then. A drill is
     /// exempt, because it need not hit an exact time.
-    async fn check_clock_change(&self) -> Result<(), BackupError> {
+    async fn check_clock_change(&self) -> BackupResult<()> {
         let steps = &self.plan.steps;
-        let Some((before, step)) = steps.iter().zip(steps.iter().skip(1)).find(|(_, it)| it.stops)
+        let Some((before, step)) =
+            steps.iter().zip(steps.iter().skip(1)).find(|(_, step)| step.stops)
         else {
             return Ok(());
         };
         let ahead = self.header(step).await?.ahead;
-        let has_changed = self.header(before).await.is_ok_and(|it| it.ahead != ahead);
+        let has_changed = self.header(before).await.is_ok_and(|header| header.ahead != ahead);
         if !has_changed || matches!(self.pod.order.task, PodTask::Drill { .. }) {
             return Ok(());
         }
@@ -325,7 +320,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Restores all backups but the first `done`.
-    pub async fn run(&self, at: &SqlAddress, site: &Site, done: usize) -> Result<(), BackupError> {
+    pub async fn run(&self, at: &SqlAddress, site: &Site, done: usize) -> BackupResult<()> {
         let mut backups = Vec::new();
         for step in self.plan.steps.iter().skip(done) {
             backups.push(self.missing(step).await.map_err(|error| self.of_database(error))?);
@@ -334,10 +329,8 @@ impl<'a> Replay<'a> {
         self.copy(at, site).catch_up(backups, &watcher).await.map_err(|(_, mut error)| {
             if error.is(&[ROLLED_BEYOND]) {
                 let cause = format!("{}: a primary's clock was ahead", error.message.cause());
-                error.message = Message::with_remedy(
-                    cause,
-                    "choose an earlier or later point in time, or none",
-                );
+                let remedy = "choose an earlier or later point in time, or none";
+                error.message = Message::with_remedy(cause, remedy);
             }
             self.of_database(error)
         })?;
@@ -357,7 +350,7 @@ struct ReplayWatcher<'a> {
 }
 
 impl RestoreWatcher for ReplayWatcher<'_> {
-    async fn mark(&self, index: usize) -> Result<(), BackupError> {
+    async fn mark(&self, index: usize) -> BackupResult<()> {
         if self.done + index <= self.replay.data_backups() {
             self.replay.pod.execute(self.at, &self.replay.report_batch()).await?;
         }

@@ -14,7 +14,7 @@ use super::{
     all_replicas,
     backups::Backups,
     copy,
-    error::BackupError,
+    error::{BackupError, BackupResult},
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT, supported},
     predecessors,
     replay::{Replay, RestoreChain},
@@ -70,12 +70,12 @@ pub(super) struct RestoreWork<'a> {
 /// copy can join the distributed AG only if it has the leader's newest log backup.
 const EXTRA_ROUND_THRESHOLD: Duration = Duration::from_secs(10);
 
-pub(super) async fn run(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
+pub(super) async fn run(pod: &BackupPod, order: &Restore) -> BackupResult<JobOutcome> {
     let ended = rounds(pod, order).await;
     copy::with_dropped(pod, ended)
 }
 
-async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupError> {
+async fn rounds(pod: &BackupPod, order: &Restore) -> BackupResult<JobOutcome> {
     let mut previous = Duration::MAX;
     loop {
         let began = Instant::now();
@@ -91,17 +91,10 @@ async fn rounds(pod: &BackupPod, order: &Restore) -> Result<JobOutcome, BackupEr
 }
 
 /// Lists the store once, and restores the backups that it finds.
-async fn round(
-    pod: &BackupPod,
-    order: &Restore,
-    began: Instant,
-) -> Result<JobOutcome, BackupError> {
+async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult<JobOutcome> {
     let backups = Backups::open(pod, &order.group).await?;
-    let names_line = order
-        .databases
-        .values()
-        .filter_map(|sources| sources.first())
-        .any(|source| source.line.is_some());
+    let mut first_sources = order.databases.values().filter_map(|sources| sources.first());
+    let names_line = first_sources.any(|source| source.line.is_some());
     if !backups.lines.have_backups() && order.or_create && !names_line {
         // A stage stays empty anyway.
         let begins_empty = order.group == pod.order.group && pod.order.predecessor.is_none();
@@ -125,7 +118,7 @@ async fn round(
         false => pod.retry(|| work.restore_on_primary()).await.map(|()| work.result(began)),
     };
     for name in &work.credentials {
-        join_all(pod.order.instances.iter().map(|at| pod.drop_reading_credential(at, name))).await;
+        pod.drop_reading_credential(name).await;
     }
     ended.map(JobOutcome::Done)
 }
@@ -135,7 +128,7 @@ impl<'a> RestoreWork<'a> {
         pod: &'a BackupPod,
         order: &Restore,
         backups: &Backups<'_>,
-    ) -> Result<Self, BackupError> {
+    ) -> BackupResult<Self> {
         let credential =
             |read: &GroupName| url::reading_credential(&pod.order.store, &pod.order.group, read);
         let mut work = Self {
@@ -195,24 +188,20 @@ impl<'a> RestoreWork<'a> {
         let line =
             self.replays.iter().max_by_key(|replay| replay.plan.moment).and_then(Replay::line);
         let bytes = self.replays.iter().map(Replay::bytes).sum();
-        JobResult {
-            moment,
-            bytes,
-            seconds: began.elapsed().as_secs(),
-            line,
-            retired: self.is_retired,
-            ..JobResult::default()
-        }
+        let seconds = began.elapsed().as_secs();
+        JobResult { moment, bytes, seconds, line, retired: self.is_retired, ..JobResult::default() }
     }
 
-    async fn for_cutover(&self, began: Instant) -> Result<JobResult, BackupError> {
+    async fn for_cutover(&self, began: Instant) -> BackupResult<JobResult> {
         let pod = self.pod;
         let mut done = all_replicas::restore(pod, |at| async move {
             let work = self.clone();
             pod.retry(|| work.restore_on(at, false)).await.map(|()| work.result(began))
         })
         .await?;
-        for (index, replay) in self.replays.iter().enumerate().filter(|(_, it)| !it.is_renamed) {
+        for (index, replay) in
+            self.replays.iter().enumerate().filter(|(_, replay)| !replay.is_renamed)
+        {
             done.keep_cdc.push(index);
             if pod.retry(|| replay.had_broker()).await? {
                 done.enable_broker.push(index);
@@ -224,17 +213,13 @@ impl<'a> RestoreWork<'a> {
     /// Restores on the primary, and fails with a transient error after a failover. A failover does
     /// not interrupt the RESTORE of a database outside the group, so the primary is polled
     /// meanwhile.
-    async fn restore_on_primary(&self) -> Result<(), BackupError> {
+    async fn restore_on_primary(&self) -> BackupResult<()> {
         let (at, primary) = self.pod.primary().await?;
         let failover = async {
             loop {
                 sleep(REPORT_INTERVAL).await;
-                if self
-                    .pod
-                    .primary()
-                    .await
-                    .is_ok_and(|(now, its)| now != at && its.epoch >= primary.epoch)
-                {
+                let found = self.pod.primary().await;
+                if found.is_ok_and(|(now, its)| now != at && its.epoch >= primary.epoch) {
                     return Err(BackupError::transient("the primary has changed"));
                 }
             }
@@ -250,7 +235,7 @@ impl<'a> RestoreWork<'a> {
         Ok(())
     }
 
-    async fn require_primary(&self, at: &SqlAddress) -> Result<(), BackupError> {
+    async fn require_primary(&self, at: &SqlAddress) -> BackupResult<()> {
         if self.pod.primary().await?.0 == at {
             Ok(())
         } else {
@@ -263,24 +248,19 @@ impl<'a> RestoreWork<'a> {
         let all = async {
             self.pod.execute(at, TABLE).await?;
             for replay in &self.replays {
-                copy::discard(
-                    self.pod,
-                    at,
-                    &replay.name,
-                    "the restore was finished on the new primary",
-                )
-                .await?;
+                let why = "the restore was finished on the new primary";
+                copy::discard(self.pod, at, &replay.name, why).await?;
             }
             Ok::<_, BackupError>(())
         };
         if let Err(error) = all.await {
-            self.pod.log(format!("cannot clean up half-restored copies on {}: {}", at.host, error));
+            self.pod.log(format!("cannot clean up half-restored copies on {}: {error}", at.host));
         }
     }
 
     /// Restores every database on one instance. With `in_group`, databases are recovered only if
     /// the instance is still the primary.
-    pub async fn restore_on(&self, at: &SqlAddress, in_group: bool) -> Result<(), BackupError> {
+    pub async fn restore_on(&self, at: &SqlAddress, in_group: bool) -> BackupResult<()> {
         let pod = self.pod;
         let (site, rows) = copy::read(pod, at).await?;
         let state =
@@ -351,7 +331,7 @@ impl<'a> RestoreWork<'a> {
         at: &SqlAddress,
         site: &Site,
         unfinished: &[(&Replay<'a>, usize)],
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         supported(&self.pod.order.store, site.major)?;
         for credential in &self.credentials {
             self.pod.set_credential(at, credential).await?;
@@ -372,7 +352,7 @@ impl<'a> RestoreWork<'a> {
         site: &Site,
         unfinished: &[(&Replay<'a>, usize)],
         in_group: bool,
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         let pod = self.pod;
         for (replay, done) in unfinished {
             replay.set_progress("waiting");
@@ -385,13 +365,8 @@ impl<'a> RestoreWork<'a> {
         }
         let work = async {
             for (replay, done) in unfinished {
-                self.discard_if_resume_refused(
-                    at,
-                    replay,
-                    *done,
-                    replay.run(at, site, *done).await,
-                )
-                .await?;
+                let ended = replay.run(at, site, *done).await;
+                self.discard_if_resume_refused(at, replay, *done, ended).await?;
             }
             if in_group {
                 self.require_primary(at).await?;
@@ -421,15 +396,8 @@ impl<'a> RestoreWork<'a> {
         loop {
             let heartbeat = async {
                 sleep(REPORT_INTERVAL * 2 / 3).await;
-                pod.execute_best_effort(
-                    at,
-                    &unfinished
-                        .iter()
-                        .map(|(replay, _)| replay.report_batch())
-                        .collect::<Vec<_>>()
-                        .join("\n"),
-                )
-                .await;
+                let reports = unfinished.iter().map(|(replay, _)| replay.report_batch());
+                pod.execute_best_effort(at, &Vec::from_iter(reports).join("\n")).await;
             };
             tokio::select! {
                 biased;
@@ -446,8 +414,8 @@ impl<'a> RestoreWork<'a> {
         at: &SqlAddress,
         replay: &Replay<'a>,
         done: usize,
-        ended: Result<(), BackupError>,
-    ) -> Result<(), BackupError> {
+        ended: BackupResult<()>,
+    ) -> BackupResult<()> {
         match ended {
             Err(error)
                 if (done > 0 || replay.is_log_only)

@@ -8,7 +8,7 @@
 
 use super::{
     database::{DatabaseLoops, PrimaryProbe, StreamContext},
-    error::BackupError,
+    error::BackupResult,
     folder::Folder,
     inventory,
     metrics::Figures,
@@ -130,7 +130,7 @@ impl BackupLoop<'_> {
         &mut self,
         began: Instant,
         round: u32,
-    ) -> Result<Option<String>, BackupError> {
+    ) -> BackupResult<Option<String>> {
         let pod = self.pod;
         let full_probe = self.full_probe.take();
         let (at, primary) = pod.primary().await?;
@@ -154,10 +154,10 @@ impl BackupLoop<'_> {
             }
         } else {
             match pod.query(at, probe::PRESSURE, probe::read_pressure).await {
-                Ok(mut all) => databases
-                    .iter_mut()
-                    .for_each(|(name, it)| it.pressure = all.remove(name).unwrap_or_default()),
-                Err(error) => state = format!("{state}; log sizes are unknown: {}", error),
+                Ok(mut all) => databases.iter_mut().for_each(|(name, database)| {
+                    database.pressure = all.remove(name).unwrap_or_default()
+                }),
+                Err(error) => state = format!("{state}; log sizes are unknown: {error}"),
             }
         }
         let observed = Arc::new(PrimaryProbe { began, round, at: at.clone(), primary, databases });
@@ -182,11 +182,8 @@ impl BackupLoop<'_> {
         // safe, because each backup task verifies the line before it writes to the store.
         let line =
             self.shared.line.borrow().clone().unwrap_or_else(|| observed.primary.life.clone());
-        let folders = observed
-            .databases
-            .iter()
-            .map(|(name, database)| Folder::new(self.pod, &line, name, database));
-        let mut folders: Vec<_> = folders.collect();
+        let folder = |(name, database)| Folder::new(self.pod, &line, name, database);
+        let mut folders: Vec<_> = observed.databases.iter().map(folder).collect();
         self.running.retain(|_, running| {
             folders.iter().any(|folder| folder.path == running.loops.folder.path)
         });
@@ -227,7 +224,7 @@ impl BackupLoop<'_> {
         let mut inventory = self.shared.inventory.lock().clone();
         let mut of_predecessors = self.shared.expiry.lock().clone();
         let mut expiry =
-            self.pod.key_problem().filter(|it| it.cause == BackupFault::StoreKeyExpires);
+            self.pod.key_problem().filter(|problem| problem.cause == BackupFault::StoreKeyExpires);
         for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values())
         {
             let inventory = inventory.take();
@@ -276,7 +273,9 @@ impl BackupLoop<'_> {
                 && self.shared.continues_predecessor.lock().contains(name);
             report.warnings.extend(of_predecessors.failure.take());
             report.warnings.extend(expiry.take());
-            for new in report.warnings.iter().filter(|it| !running.report.warnings.contains(it)) {
+            for new in
+                report.warnings.iter().filter(|warning| !running.report.warnings.contains(warning))
+            {
                 self.pod.log(new.message.to_string());
             }
             if all || report != running.report {
@@ -291,8 +290,12 @@ impl BackupLoop<'_> {
         let between = |from, to: jiff::Timestamp| {
             Duration::try_from(to.duration_since(from)).unwrap_or_default()
         };
-        let windows = self.running.values().map(|it| {
-            it.report.from.zip(it.report.to).map_or(0, |(from, to)| between(from, to).as_secs())
+        let windows = self.running.values().map(|running| {
+            running
+                .report
+                .from
+                .zip(running.report.to)
+                .map_or(0, |(from, to)| between(from, to).as_secs())
         });
         let mut figures = Figures {
             key_expires: self.pod.key_expires(),
@@ -305,8 +308,12 @@ impl BackupLoop<'_> {
             });
             figures.unprotected = figures.unprotected.max(unprotected);
             let chain = loops.chain();
-            let last: BTreeMap<_, _> =
-                chain.data().iter().chain(chain.last_log()).map(|it| (it.files.kind, it)).collect();
+            let last: BTreeMap<_, _> = chain
+                .data()
+                .iter()
+                .chain(chain.last_log())
+                .map(|receipt| (receipt.files.kind, receipt))
+                .collect();
             for last in last.into_values().map(summary) {
                 let worst = figures.last.entry(last.kind).or_default();
                 *worst = (worst.0.max(last.seconds), worst.1.max(last.bytes));

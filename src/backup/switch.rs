@@ -4,7 +4,7 @@
 use super::{
     backups::Backups,
     database::StreamContext,
-    error::BackupError,
+    error::BackupResult,
     folder::delete_all,
     pod::BackupPod,
     predecessors::{self, EarlierVersion},
@@ -39,7 +39,7 @@ pub(super) async fn find_crossings(pod: &BackupPod, shared: &StreamContext<'_>) 
 }
 
 /// Returns whether every database has a backup.
-async fn check_crossings(pod: &BackupPod, shared: &StreamContext<'_>) -> Result<bool, BackupError> {
+async fn check_crossings(pod: &BackupPod, shared: &StreamContext<'_>) -> BackupResult<bool> {
     let Some(line) = shared.line.borrow().clone() else { return Ok(false) };
     let Some(probe) = shared.observed.borrow().clone() else { return Ok(false) };
     let backups = Backups::list(pod, &pod.order.group).await?;
@@ -78,7 +78,7 @@ pub(super) async fn expire_backups(
     let Some(probe) = shared.observed.borrow().clone() else { return };
     let outline = own.outline(history);
     // A stage that was given up must not delete production's backups.
-    let may_delete = own.pod.order.predecessor.as_ref().is_some_and(|it| it.expires)
+    let may_delete = own.pod.order.predecessor.as_ref().is_some_and(|earlier| earlier.expires)
         && probe.primary.role.is_some_and(|role| role.name == GroupRole::Production)
         && probe.databases.keys().all(|name| outline.has(name, None));
     let newest = history.first().and_then(|(line, _)| own.lines.get(line)?.last_written());
@@ -86,7 +86,7 @@ pub(super) async fn expire_backups(
     let mut failure = None;
     // The history of a copy leads into the namespace of its original.
     let namespace = own.pod.order.owner.as_ref().map(|owner| &owner.namespace);
-    for version in earlier.iter().filter(|it| Some(&it.namespace) == namespace) {
+    for version in earlier.iter().filter(|version| Some(&version.namespace) == namespace) {
         let group = &version.backups.group;
         match Box::pin(expire_version(shared, version, newest)).await {
             Ok(0) => {}
@@ -113,7 +113,7 @@ async fn expire_version(
     shared: &StreamContext<'_>,
     version: &EarlierVersion<'_>,
     newest: jiff::Timestamp,
-) -> Result<usize, BackupError> {
+) -> BackupResult<usize> {
     let EarlierVersion { backups, namespace, until, .. } = version;
     let pod = backups.pod;
     // The extra day is for restores that are running, as in the group's own retention.
@@ -121,7 +121,7 @@ async fn expire_version(
     let mut deleted = 0;
     for line in backups.lines.given_up(namespace, *until) {
         for path in backups.folders_of(&line.name) {
-            let objects = pod.map_store_error(pod.bucket()?.list(&path, |_| true).await)?;
+            let objects = pod.list(&path).await?;
             let names = expire(&Catalogue::new(&objects), newest, days);
             delete_all(pod, &path, &names).await?;
             deleted += names.len();

@@ -38,6 +38,11 @@ impl Cells<'_> {
         }
     }
 
+    /// `None`: NULL, or a number that `N` cannot hold.
+    pub fn narrow<N: TryFrom<i64>>(&self, column: &str) -> Result<Option<N>, String> {
+        Ok(self.number(column)?.and_then(|number| number.try_into().ok()))
+    }
+
     /// Whether a bit or number is 1.
     pub fn is_set(&self, column: &str) -> Result<bool, String> {
         Ok(self.number(column)? == Some(1))
@@ -56,10 +61,7 @@ impl Cells<'_> {
 
     /// The column `role` of a replica.
     pub fn role(&self) -> Result<Option<Role>, String> {
-        Ok(self
-            .number("role")?
-            .and_then(|number| u8::try_from(number).ok())
-            .and_then(Role::from_repr))
+        Ok(self.narrow("role")?.and_then(Role::from_repr))
     }
 
     /// The column `availability_mode` of this member of a group.
@@ -111,19 +113,14 @@ impl Cells<'_> {
 
     /// Empty for NULL.
     pub fn word(&self, column: &str) -> Result<String, String> {
-        Ok(shown(self.cell(column)?)
-            .map_err(|why| format!("column {column}: {why}"))?
-            .unwrap_or_default())
+        let text = shown(self.cell(column)?).map_err(|why| format!("column {column}: {why}"))?;
+        Ok(text.unwrap_or_default())
     }
 
     /// A number of any type, without its fraction. 0 for NULL.
     pub fn amount(&self, column: &str) -> Result<u64, String> {
-        Ok(self
-            .word(column)?
-            .split('.')
-            .next()
-            .and_then(|whole| whole.parse().ok())
-            .unwrap_or_default())
+        let text = self.word(column)?;
+        Ok(text.split('.').next().and_then(|whole| whole.parse().ok()).unwrap_or_default())
     }
 
     /// `None`: NULL or 0.

@@ -139,8 +139,7 @@ fn read_server(rows: &[Row]) -> Result<Server, String> {
 fn read_format(rows: &[Row]) -> Result<Format, String> {
     let Some(row) = rows.first().map(Cells) else { return Ok(Format::FIRST) };
     let read = |column| {
-        let number = row.number(column)?.and_then(|number| i32::try_from(number).ok());
-        number.ok_or_else(|| format!("column {column} is not a valid format"))
+        row.narrow(column)?.ok_or_else(|| format!("column {column} is not a valid format"))
     };
     Ok(Format { number: read("number")?, needs: read("needs")? })
 }
@@ -149,11 +148,8 @@ fn read_stored(rows: &[Row]) -> Result<Stored, String> {
     let Some(row) = rows.first().map(Cells) else { return Ok(Stored::default()) };
     let epoch = row.number("epoch")?.unwrap_or(0);
     // A record that cannot be read counts as missing. The stored epoch still protects the instance.
-    let settled = row
-        .text("settled")
-        .ok()
-        .flatten()
-        .and_then(|text| serde_json::from_str::<Election>(&text).ok());
+    let settled = row.text("settled").unwrap_or_default();
+    let settled = settled.and_then(|text| serde_json::from_str::<Election>(&text).ok());
     let epoch = u64::try_from(epoch).map_err(|_| format!("stored epoch {epoch}"))?;
     let settled = settled.filter(|record| record.serial <= Election::MAX_SERIAL);
     // Format 1 lacks these columns.
@@ -232,10 +228,7 @@ fn read_endpoint(endpoints: &[Row], setup: &mut Setup) -> Result<(), String> {
     for row in endpoints.iter().map(Cells) {
         if row.text("name")?.as_deref() == Some(ENDPOINT) {
             setup.endpoint_started = Some(row.number("state")? == Some(0));
-            setup.connections = row
-                .number("connections")?
-                .and_then(|count| u32::try_from(count).ok())
-                .unwrap_or_default();
+            setup.connections = row.narrow("connections")?.unwrap_or_default();
         }
     }
     Ok(())
@@ -292,8 +285,7 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
         let seeded_by_hand = mode.holds_data() && row.is_set("seeding_mode")?;
         let connections = row.number("connections")?.filter(|_| mode.holds_data());
         let connections = connections.and_then(SecondaryConnections::from_number);
-        let session_timeout =
-            row.number("session_timeout")?.and_then(|seconds| u32::try_from(seconds).ok());
+        let session_timeout = row.narrow("session_timeout")?;
         members
             .insert(name, Member { mode, connected, seeded_by_hand, connections, session_timeout });
     }

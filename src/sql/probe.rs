@@ -43,13 +43,8 @@ impl ProbeQuery<'_> {
         let group = self.group.name.literal();
         let logins: Vec<_> = self.group.logins.iter().map(|login| login.name.literal()).collect();
         let logins = if logins.is_empty() { "N''".to_string() } else { logins.join(", ") };
-        let complete = self
-            .group
-            .backups
-            .backup
-            .as_ref()
-            .map(|_| format!(" AND {IS_COMPLETE}"))
-            .unwrap_or_default();
+        let has_backups = self.group.backups.backup.is_some();
+        let complete = if has_backups { format!(" AND {IS_COMPLETE}") } else { String::new() };
         [
             SERVER.to_string(),
             stored_batch(&group),

@@ -78,11 +78,8 @@ fn read_own(
             continue;
         };
         instance.required.extend((row.number("commit_quorum")? > Some(0)).then(|| link.clone()));
-        instance
-            .urls
-            .entry(link)
-            .or_default()
-            .insert(member, row.text("endpoint_url")?.unwrap_or_default());
+        let url = row.text("endpoint_url")?.unwrap_or_default();
+        instance.urls.entry(link).or_default().insert(member, url);
     }
     for row in commits {
         let (Some(name), Some(of)) = (row.name("name")?, row.name::<GroupName>("group_name")?)
@@ -191,7 +188,7 @@ pub fn read_row(twin: &GroupName, json: &str) -> Result<Row, String> {
     {
         return Err("it reported an invalid card or era".into());
     }
-    if row.certificates.len() > MAX_REPLICAS || !row.certificates.values().all(|it| is_hex(it)) {
+    if row.certificates.len() > MAX_REPLICAS || !row.certificates.values().all(|der| is_hex(der)) {
         return Err("it reported invalid certificates".into());
     }
     Ok(row)
@@ -209,11 +206,8 @@ pub fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
         fields.remove("upgrades").map_or_else(|| Ok(Default::default()), serde_json::from_value);
     let heartbeat: Option<Heartbeat> = serde_json::from_value(fields.into()).ok();
     let unreadable = heartbeat.is_none() || upgrades.is_err();
-    (
-        heartbeat
-            .map(|heartbeat| Heartbeat { upgrades: upgrades.unwrap_or_default(), ..heartbeat }),
-        unreadable,
-    )
+    let upgrades = upgrades.unwrap_or_default();
+    (heartbeat.map(|heartbeat| Heartbeat { upgrades, ..heartbeat }), unreadable)
 }
 
 /// A password hash as SQL Server 2012 and later accept it: version 0x0200, four bytes of salt, and
@@ -221,11 +215,7 @@ pub fn read_heartbeat(text: &str) -> (Option<Heartbeat>, bool) {
 /// from it, and the hash stays the same.
 pub fn password_hash(password: &Secret) -> String {
     let salt: Vec<_> = Sha256::digest(password.reveal()).into_iter().take(4).collect();
-    let bytes: Vec<_> = password
-        .reveal()
-        .encode_utf16()
-        .flat_map(u16::to_le_bytes)
-        .chain(salt.iter().copied())
-        .collect();
+    let utf16 = password.reveal().encode_utf16().flat_map(u16::to_le_bytes);
+    let bytes: Vec<_> = utf16.chain(salt.iter().copied()).collect();
     format!("0200{}{}", hex(&salt), hex(&Sha512::digest(bytes)))
 }

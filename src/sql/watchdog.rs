@@ -32,10 +32,8 @@ impl Watchdog {
             loop {
                 match servers.run(&target, &batch, BATCH_TIMEOUT).await {
                     Ok(answer) => {
-                        let past = answer
-                            .iter()
-                            .flatten()
-                            .find_map(|row| Cells(row).number("past").ok()?);
+                        let mut rows = answer.iter().flatten();
+                        let past = rows.find_map(|row| Cells(row).number("past").ok()?);
                         if past.is_some_and(|past| past > LATE_LOGIN_MARGIN_SECONDS) {
                             return say(&format!("{host}: access has expired"));
                         }

@@ -9,7 +9,7 @@ use super::{report, state::Import};
 use crate::{
     backup::{
         copy::{self, MissingBackup, RestoreWatcher, RestoredCopy},
-        error::BackupError,
+        error::{BackupError, BackupResult},
     },
     decide::backup::{
         import::{
@@ -48,9 +48,7 @@ pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
         match Box::pin(round(import, at)).await {
             Ok(Round::Restored) => continue,
             Ok(Round::Idle) => {}
-            Ok(Round::NameTaken(message)) => {
-                return BackupError::new(BackupFault::RestoreFailed, message);
-            }
+            Ok(Round::NameTaken(error)) => return error,
             Err(error) => {
                 for name in &import.order.databases {
                     import.facts().copy(name, at.replica()).activity = failed(error.clone());
@@ -65,7 +63,7 @@ pub(super) async fn run(import: &Import<'_>, at: &SqlAddress) -> BackupError {
 enum Round {
     Restored,
     Idle,
-    NameTaken(Message),
+    NameTaken(BackupError),
 }
 
 fn failed(error: BackupError) -> Activity {
@@ -75,28 +73,29 @@ fn failed(error: BackupError) -> Activity {
     }
 }
 
-async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupError> {
+async fn round(import: &Import<'_>, at: &SqlAddress) -> BackupResult<Round> {
     let pod = import.pod;
     let (site, rows) = &copy::read(pod, at).await?;
     let mut work = Vec::new();
     for name in &import.order.databases {
         let present = site.databases.get(name);
         let is_marked = rows.get(name).is_some_and(BackupReport::marks_copy);
-        if let Some(other) = present.filter(|it| !is_marked || it.state == "ONLINE" || it.in_group)
+        if let Some(other) =
+            present.filter(|found| !is_marked || found.state == "ONLINE" || found.in_group)
         {
-            return Ok(Round::NameTaken(Message::with_remedy(
-                format!(
-                    "{} has a database {name} ({}) that this import did not make, or that was \
+            let what = format!(
+                "{} has a database {name} ({}) that this import did not make, or that was \
                      opened by hand",
-                    at.replica(),
-                    other.state
-                ),
-                "drop or rename it",
-            )));
+                at.replica(),
+                other.state
+            );
+            let error =
+                BackupError::with_remedy(BackupFault::RestoreFailed, what, "drop or rename it");
+            return Ok(Round::NameTaken(error));
         }
         let mut state = import.facts();
-        state.copy(name, at.replica()).point = present.and_then(|it| {
-            Some(RedoPoint { lsn: it.redo?, fork: it.fork.clone(), base: it.base.clone() })
+        state.copy(name, at.replica()).point = present.and_then(|found| {
+            Some(RedoPoint { lsn: found.redo?, fork: found.fork.clone(), base: found.base.clone() })
         });
         let copy = state.copy(name, at.replica()).clone();
         let next = next(&state, name, &copy);
@@ -119,11 +118,7 @@ async fn round(import: &Import<'_>, at: &SqlAddress) -> Result<Round, BackupErro
 }
 
 /// Runs the preflight and free space checks for all databases, then restores those that passed.
-async fn restore_all(
-    at: &SqlAddress,
-    site: &Site,
-    work: Vec<Pending<'_>>,
-) -> Result<Round, BackupError> {
+async fn restore_all(at: &SqlAddress, site: &Site, work: Vec<Pending<'_>>) -> BackupResult<Round> {
     let mut checked = Vec::new();
     for pending in work {
         match pending.preflight().await {
@@ -173,7 +168,7 @@ impl Pending<'_> {
 
     /// Checks version, recovery model and certificates before the restore. Returns the bytes that a
     /// new copy needs, or 0 if the copy exists.
-    async fn preflight(&self) -> Result<u64, BackupError> {
+    async fn preflight(&self) -> BackupResult<u64> {
         let major = self.sets.iter().map(|set| set.major).max().unwrap_or_default();
         let Some(data) = self.sets.iter().rfind(|set| set.kind != BackupKind::Log) else {
             return self.copy.check(major, None).await;
@@ -189,7 +184,7 @@ impl Pending<'_> {
         checked.map_err(|error| with_remedy(data, error))
     }
 
-    async fn restore(&mut self) -> Result<(), BackupError> {
+    async fn restore(&mut self) -> BackupResult<()> {
         self.began = Instant::now();
         let backups = self.sets.iter().map(|set| self.missing(set)).collect();
         let Err((index, error)) = self.copy.catch_up(backups, self).await else { return Ok(()) };
@@ -229,7 +224,7 @@ impl Pending<'_> {
 }
 
 impl RestoreWatcher for Pending<'_> {
-    async fn mark(&self, index: usize) -> Result<(), BackupError> {
+    async fn mark(&self, index: usize) -> BackupResult<()> {
         if self.sets.get(index).is_some_and(|set| set.kind == BackupKind::Full) {
             self.change(|copy| copy.point = None);
             let RestoredCopy { pod, at, name, .. } = self.copy;

@@ -12,7 +12,7 @@ mod report;
 mod scan;
 mod state;
 
-use super::{copy, error::BackupError, pod::BackupPod};
+use super::{copy, error::BackupResult, pod::BackupPod};
 use crate::{
     decide::backup::import::{end, state::ImportObservation},
     model::{
@@ -21,7 +21,7 @@ use crate::{
     },
     sql::backup::url,
 };
-use futures::future::{join_all, select_all};
+use futures::future::select_all;
 use state::Import;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -34,7 +34,7 @@ const SLOW_REPLICA_GRACE_PERIOD: Duration = Duration::from_secs(5);
 const MAX_LISTING_AGE: Duration = Duration::from_secs(3);
 const COMPLETION_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutcome, BackupError> {
+pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> BackupResult<JobOutcome> {
     let import = &Import {
         pod,
         order,
@@ -60,7 +60,7 @@ pub(super) async fn run(pod: &BackupPod, order: &ImportOrder) -> Result<JobOutco
         never = Box::pin(scan::keep_reading(import)) => match never {},
         never = Box::pin(report::keep_writing(import)) => match never {},
     };
-    join_all(instances.iter().map(|at| pod.drop_reading_credential(at, &import.credential))).await;
+    pod.drop_reading_credential(&import.credential).await;
     copy::with_dropped(pod, ended)
 }
 
@@ -100,7 +100,7 @@ async fn completion(import: &Import<'_>) -> JobResult {
         }
         if let Ok((primary, _)) = import.pod.primary().await
             && let Some((done, _)) = result(import)
-            && done.copies.iter().any(|it| it == primary.replica())
+            && done.copies.iter().any(|replica| replica == primary.replica())
         {
             import.pod.execute_best_effort(primary, &report::rows(import)).await;
             return done;

@@ -25,7 +25,6 @@ use crate::{
         url::{escaped, url},
     },
 };
-use futures::future::join_all;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -57,10 +56,8 @@ fn problem(import: &Import<'_>, state: &ImportObservation, name: &DatabaseName) 
     });
     let Some((replica, Problem { cause, message, needed_bytes })) = failed else {
         let what = "reading spec.backup.store, which may have newer data";
-        let unread = errors
-            .own_store_error
-            .clone()
-            .map(|error| error.during(what).problem(BackupFault::RestoreFailed));
+        let unread = errors.own_store_error.clone();
+        let unread = unread.map(|error| error.during(what).problem(BackupFault::RestoreFailed));
         return last_backup(state, name).err().or(unread);
     };
     // The missing backup may be in a file whose header cannot be read, so the message also names
@@ -82,7 +79,7 @@ fn progress(
     last: Option<&BackupSet>,
 ) -> String {
     let folder = folder(import, state, name);
-    let mut parts = Vec::from_iter(last.map(|it| format!("restored up to {}", it.title())));
+    let mut parts = Vec::from_iter(last.map(|set| format!("restored up to {}", set.title())));
     let unread = state.unread(name);
     if import.state.lock().listed_at.is_none() {
         parts.push(format!("listing {folder}"));
@@ -114,38 +111,35 @@ pub(super) fn row(import: &Import<'_>, name: &DatabaseName) -> String {
     let backups = state.backups(name);
     let furthest = state.furthest(name);
     let last = furthest.and_then(|point| backups.last_in(point));
-    let begun =
-        || state.copies(name).filter_map(|(replica, it)| Some((replica, it, it.point.as_ref()?)));
-    let there = begun().filter(|(.., at)| furthest.is_some_and(|it| it.lsn == at.lsn));
-    let following = begun().filter(|(_, it, _)| !matches!(it.activity, Activity::RestoringData(_)));
-    let data = backups.own().iter().filter(|it| it.kind != BackupKind::Log);
-    let unused = data
-        .filter_map(|it| defect(it))
-        .map(|problem| problem.message.to_string())
-        .chain(
-            backups
-                .foreign
-                .iter()
-                .map(|it| format!("{} is of another {name}, on {}", it.title(), it.server)),
-        )
-        .chain(state.files.unused(name));
+    let begun = || {
+        state.copies(name).filter_map(|(replica, copy)| Some((replica, copy, copy.point.as_ref()?)))
+    };
+    let there = begun().filter(|(.., at)| furthest.is_some_and(|point| point.lsn == at.lsn));
+    let following =
+        begun().filter(|(_, copy, _)| !matches!(copy.activity, Activity::RestoringData(_)));
+    let data = backups.own().iter().filter(|set| set.kind != BackupKind::Log);
+    let defects = data.copied().filter_map(defect).map(|problem| problem.message.to_string());
+    let foreign = backups.foreign.iter();
+    let foreign =
+        foreign.map(|set| format!("{} is of another {name}, on {}", set.title(), set.server));
+    let unused = defects.chain(foreign).chain(state.files.unused(name));
     let status = ImportStatus {
         last_file: last.map(BackupSet::title),
-        last_backup: last.map(|it| Time(it.finished)),
+        last_backup: last.map(|set| Time(set.finished)),
         replicas: there.map(|(replica, ..)| replica.clone()).collect(),
         unused_files: unused.take(10).collect(),
     };
     let is_following = following.count() >= import.order.needed;
     let report = BackupReport::Restoring {
         progress: progress(import, state, name, last),
-        moment: last.map(|it| it.finished).unwrap_or_default(),
+        moment: last.map(|set| set.finished).unwrap_or_default(),
         line: None,
         transfer: None,
         import: Some(Box::new(ImportReport {
             status,
             is_following,
             problem: problem(import, state, name),
-            key_expiry: import.pod.key_problem().map(|it| it.message),
+            key_expiry: import.pod.key_problem().map(|problem| problem.message),
         })),
     };
     reports::write_own(name, &report)
@@ -159,7 +153,6 @@ pub(super) fn rows(import: &Import<'_>) -> String {
 /// primary. Unchanged reports are rewritten periodically, to show the operator that the Job is
 /// alive.
 pub(super) async fn keep_writing(import: &Import<'_>) -> ! {
-    let pod = import.pod;
     let mut written = String::new();
     let mut written_at = Instant::now();
     let mut causes = Vec::new();
@@ -168,8 +161,7 @@ pub(super) async fn keep_writing(import: &Import<'_>) -> ! {
         log_observation(import, &mut causes);
         let batch = rows(import);
         if batch != written || written_at.elapsed() >= REPORT_INTERVAL / 2 {
-            join_all(pod.order.instances.iter().map(|at| pod.execute_best_effort(at, &batch)))
-                .await;
+            import.pod.execute_everywhere(&batch).await;
             written = batch;
             written_at = Instant::now();
         }

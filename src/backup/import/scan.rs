@@ -2,7 +2,11 @@
 
 use super::state::Import;
 use crate::{
-    backup::{error::BackupError, folder::HEADER_READ_TIMEOUT, pod::supported},
+    backup::{
+        error::{BackupError, BackupResult},
+        folder::HEADER_READ_TIMEOUT,
+        pod::supported,
+    },
     decide::backup::receipt::StoredObject,
     model::{
         DatabaseName,
@@ -46,18 +50,17 @@ async fn list(
     folder: &str,
     after: Option<&str>,
     limit: usize,
-) -> Result<Vec<StoredObject>, BackupError> {
+) -> BackupResult<Vec<StoredObject>> {
     let pod = import.pod;
-    let mut found = pod.map_store_error(
-        pod.bucket()?.list_foreign(folder.trim_end_matches('/'), after, limit).await,
-    )?;
+    let listed = pod.bucket()?.list_foreign(folder.trim_end_matches('/'), after, limit).await;
+    let mut found = pod.map_store_error(listed)?;
     // Some stores list each folder as an empty file.
-    found.retain(|it| it.bytes > 0 || std::path::Path::new(&it.name).extension().is_some());
-    found.iter_mut().for_each(|it| it.name.insert_str(0, folder));
+    found.retain(|file| file.bytes > 0 || std::path::Path::new(&file.name).extension().is_some());
+    found.iter_mut().for_each(|file| file.name.insert_str(0, folder));
     Ok(found)
 }
 
-async fn list_all(import: &Import<'_>) -> Result<(), BackupError> {
+async fn list_all(import: &Import<'_>) -> BackupResult<()> {
     let began = Instant::now();
     let mut folders = BTreeMap::new();
     let mut objects = Vec::new();
@@ -122,8 +125,9 @@ async fn list_partially(import: &Import<'_>, name: &DatabaseName) -> Option<()> 
         let backups = state.backups(name);
         // The listing starts at a log backup if possible, because full backups often have a
         // separate folder.
-        let logs = backups.own().iter().copied().filter(|it| it.kind == BackupKind::Log);
-        let log = logs.filter(|it| it.last <= point.lsn && !it.is_tail).max_by_key(|it| it.last);
+        let logs = backups.own().iter().copied().filter(|set| set.kind == BackupKind::Log);
+        let log =
+            logs.filter(|set| set.last <= point.lsn && !set.is_tail).max_by_key(|set| set.last);
         let file = log.or_else(|| backups.last_in(point))?.files.values().min()?;
         let folder = state.files.folders.get(name)?;
         (folder.clone(), file.strip_prefix(folder)?.to_string())
@@ -145,7 +149,7 @@ fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
     let state = import.facts();
     let names = import.order.databases.iter();
     let all: BTreeSet<_> =
-        names.flat_map(|it| state.files.to_read(it, state.horizon(it), state.now)).collect();
+        names.flat_map(|name| state.files.to_read(name, state.horizon(name), state.now)).collect();
     all.into_iter()
         .rev()
         .take(MAX_PAGE_FILES / 2)
@@ -156,13 +160,13 @@ fn due(import: &Import<'_>) -> Vec<(Timestamp, String)> {
 /// Reads a file's header, with a plain URL and, if that fails, an escaped URL. The folder of a
 /// named instance contains `$`, and whether SQL Server escapes such characters itself is not
 /// documented.
-async fn header(import: &Import<'_>, at: &SqlAddress, file: &str) -> Result<Answer, BackupError> {
+async fn header(import: &Import<'_>, at: &SqlAddress, file: &str) -> BackupResult<Answer> {
     let [plain, escaped] = [false, true].map(|escapes| import.media(&[file.into()], escapes));
     let escapes = import.state.lock().escapes;
     let answer = header_of(import, at, if escapes { &escaped } else { &plain }).await;
     if !escapes
         && plain.urls != escaped.urls
-        && answer.as_ref().is_err_and(|it| it.is(CANNOT_OPEN))
+        && answer.as_ref().is_err_and(|error| error.is(CANNOT_OPEN))
         && let Ok(answer) = header_of(import, at, &escaped).await
     {
         import.state.lock().escapes = true;
@@ -171,12 +175,8 @@ async fn header(import: &Import<'_>, at: &SqlAddress, file: &str) -> Result<Answ
     answer
 }
 
-async fn header_of(
-    import: &Import<'_>,
-    at: &SqlAddress,
-    media: &Media,
-) -> Result<Answer, BackupError> {
-    if media.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH) {
+async fn header_of(import: &Import<'_>, at: &SqlAddress, media: &Media) -> BackupResult<Answer> {
+    if media.is_too_long() {
         let message = format!("its URL exceeds SQL Server's limit of {MAX_URL_LENGTH} characters");
         return Err(BackupError::new(BackupFault::Unsupported, message));
     }
@@ -195,7 +195,7 @@ async fn read(
     at: &SqlAddress,
     files: Vec<(Timestamp, String)>,
     failures: &mut u32,
-) -> Result<(), BackupError> {
+) -> BackupResult<()> {
     let pod = import.pod;
     let site =
         timeout(INSTANCE_QUERY_TIMEOUT, pod.query(at, restore::SITE, restore::read_site)).await;
@@ -220,7 +220,7 @@ async fn read(
         *failures = 0;
         // Stop after finding a full backup, because the headers of older files may no longer be
         // needed.
-        let has_full = sets.iter().flatten().any(|it| it.kind == BackupKind::Full);
+        let has_full = sets.iter().flatten().any(|set| set.kind == BackupKind::Full);
         import.facts().files.set_header(&name, stored, sets, import.began.elapsed());
         if began.elapsed() > SCAN_INTERVAL || has_full {
             break;

@@ -86,7 +86,7 @@ pub(super) async fn run(production: &BackupPod, order: &TransferOrder) -> JobOut
         () = Box::pin(job.until_tail()) => {}
         _ = heartbeats => {}
     }
-    join_all(order.instances.iter().map(|at| stage.drop_reading_credential(at, &credential))).await;
+    stage.drop_reading_credential(&credential).await;
     JobOutcome::Done(JobResult { moment: (stage.world.now)(), ..JobResult::default() })
 }
 
@@ -107,7 +107,9 @@ impl TransferJob<'_> {
                 self.replicas.iter().for_each(|replica| replica.set_tails(&tails));
             }
             let until = Instant::now() + CATCH_UP_INTERVAL + SHORT_ROUND_THRESHOLD;
-            self.replicas.iter().for_each(|it| it.set_current(is_current.then_some(until)));
+            self.replicas
+                .iter()
+                .for_each(|replica| replica.set_current(is_current.then_some(until)));
             let reported = join_all(self.replicas.iter().map(StageReplica::report)).await;
             // A pod that replaces an evicted one finds its work done, and must take no second tail.
             if self.replicas.iter().all(StageReplica::has_tails)

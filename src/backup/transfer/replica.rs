@@ -7,7 +7,7 @@ use super::source::{DatabaseBackups, TransferSource};
 use crate::{
     backup::{
         copy::{self, MissingBackup, RestoreWatcher, RestoredCopy},
-        error::BackupError,
+        error::{BackupError, BackupResult},
         pod::BackupPod,
     },
     decide::backup::receipt::{Receipt, plain},
@@ -89,11 +89,11 @@ impl<'a> StageReplica<'a> {
     }
 
     /// Writes the report of each copy. That of a database which is no such copy stays as it is.
-    pub async fn report(&self) -> Result<(), BackupError> {
+    pub async fn report(&self) -> BackupResult<()> {
         self.report_on(|_| true).await
     }
 
-    async fn report_on(&self, wanted: impl Fn(&DatabaseName) -> bool) -> Result<(), BackupError> {
+    async fn report_on(&self, wanted: impl Fn(&DatabaseName) -> bool) -> BackupResult<()> {
         let _writing = self.writing.lock().await;
         let is_current = self.current_until.lock().is_some_and(|until| Instant::now() < until);
         let write = |(name, copy): (&DatabaseName, &StageCopy)| {
@@ -129,7 +129,7 @@ impl<'a> StageReplica<'a> {
     }
 
     /// Restores what the copies lack. Returns whether all of them are at the end of their chains.
-    pub async fn catch_up(&self, source: Result<&TransferSource<'_>, BackupError>) -> bool {
+    pub async fn catch_up(&self, source: BackupResult<&TransferSource<'_>>) -> bool {
         let site = self.read().await;
         let given = site.as_ref().map_err(BackupError::clone).and_then(|site| Ok((site, source?)));
         let restores = self.transfer.databases.iter().map(|name| {
@@ -148,10 +148,11 @@ impl<'a> StageReplica<'a> {
         ended.into_iter().all(|has_all| has_all)
     }
 
-    fn note(&self, name: &DatabaseName, ended: Result<(), BackupError>) -> bool {
+    fn note(&self, name: &DatabaseName, ended: BackupResult<()>) -> bool {
         let error = ended.err().map(|error| error.message);
         let known = self.copies.lock().get(name).and_then(|copy| copy.failure.clone());
-        if let Some(why) = error.as_ref().filter(|why| known.as_ref().map(|it| &it.0) != Some(why))
+        if let Some(why) =
+            error.as_ref().filter(|why| known.as_ref().map(|last| &last.0) != Some(why))
         {
             self.pod.log(format!("{name} on {}: {why}", self.at.replica()));
         }
@@ -162,7 +163,7 @@ impl<'a> StageReplica<'a> {
     }
 
     /// Reads the instance and its reports. Its volumes may have been replaced since the last round.
-    async fn read(&self) -> Result<Site, BackupError> {
+    async fn read(&self) -> BackupResult<Site> {
         let _writing = self.writing.lock().await;
         let read = copy::read(self.pod, self.at).await;
         let (site, rows) = read.inspect_err(|_| self.copies.lock().clear())?;
@@ -171,9 +172,11 @@ impl<'a> StageReplica<'a> {
             let row = rows.get(name).filter(|_| site.databases.contains_key(name));
             let stored = row.and_then(BackupReport::transfer);
             let copy = copies.entry(name.clone()).or_default();
-            copy.backup = stored.and_then(|it| it.backup.clone());
-            copy.is_following = stored.is_some_and(|it| it.is_following);
-            copy.tail = stored.filter(|it| it.job == self.transfer.id).and_then(|it| it.tail);
+            copy.backup = stored.and_then(|report| report.backup.clone());
+            copy.is_following = stored.is_some_and(|report| report.is_following);
+            copy.tail = stored
+                .filter(|report| report.job == self.transfer.id)
+                .and_then(|report| report.tail);
         }
         Ok(site)
     }
@@ -183,10 +186,10 @@ impl<'a> StageReplica<'a> {
         site: &Site,
         name: &DatabaseName,
         backups: &DatabaseBackups,
-    ) -> Result<(), BackupError> {
+    ) -> BackupResult<()> {
         let is_allowed = |missing: &Vec<Receipt>| {
             self.transfer.mode != TransferMode::Cutover
-                || missing.iter().all(|it| it.files.kind == BackupKind::Log)
+                || missing.iter().all(|receipt| receipt.files.kind == BackupKind::Log)
         };
         let missing = match self.continuation(site, name, backups)?.filter(is_allowed) {
             Some(missing) => missing,
@@ -212,13 +215,14 @@ impl<'a> StageReplica<'a> {
         site: &Site,
         name: &DatabaseName,
         backups: &DatabaseBackups,
-    ) -> Result<Option<Vec<Receipt>>, BackupError> {
+    ) -> BackupResult<Option<Vec<Receipt>>> {
         let Some(present) = site.databases.get(name) else { return Ok(None) };
         if present.state != "RESTORING" || present.in_group {
             return Err(BackupError::transient(format!("it is {}", present.state)));
         }
         let last = self.copies.lock().get(name).and_then(|copy| copy.backup.clone());
-        let stem = last.as_ref().and_then(|it| it.strip_prefix(&backups.path)?.strip_prefix('/'));
+        let stem =
+            last.as_ref().and_then(|path| path.strip_prefix(&backups.path)?.strip_prefix('/'));
         Ok(stem.zip(present.redo).and_then(|(stem, redo)| backups.chain.after_backup(stem, redo)))
     }
 
@@ -227,7 +231,7 @@ impl<'a> StageReplica<'a> {
         &self,
         name: &DatabaseName,
         backups: &DatabaseBackups,
-    ) -> Result<Vec<Receipt>, BackupError> {
+    ) -> BackupResult<Vec<Receipt>> {
         self.change(name, |copy| (copy.progress, copy.is_following) = ("waiting".into(), false));
         let Some(plan) = backups.chain.plan(None) else {
             let message = Message::with_remedy(
@@ -252,7 +256,7 @@ struct StageRestore<'a> {
 }
 
 impl StageRestore<'_> {
-    async fn restore(&self, site: &Site) -> Result<(), BackupError> {
+    async fn restore(&self, site: &Site) -> BackupResult<()> {
         let (StageReplica { pod, at, transfer, credential, .. }, name) = (self.replica, self.name);
         pod.set_credential(at, credential).await?;
         let stem = format!("{}-{:.8}", plain(name), transfer.upgrade);
@@ -271,11 +275,9 @@ impl StageRestore<'_> {
 }
 
 impl RestoreWatcher for StageRestore<'_> {
-    async fn mark(&self, index: usize) -> Result<(), BackupError> {
-        let backup = self
-            .missing
-            .get(index)
-            .map(|receipt| format!("{}/{}", self.folder, receipt.files.stem));
+    async fn mark(&self, index: usize) -> BackupResult<()> {
+        let receipt = self.missing.get(index);
+        let backup = receipt.map(|receipt| format!("{}/{}", self.folder, receipt.files.stem));
         self.replica.change(self.name, |copy| (copy.backup, copy.tail) = (backup, None));
         self.replica.report_on(|name| name == self.name).await
     }

@@ -1,7 +1,12 @@
 //! Production's side of a transfer: its primary, its log backups, and their restore chains.
 
 use crate::{
-    backup::{error::BackupError, folder::Folder, line, pod::BackupPod},
+    backup::{
+        error::{BackupError, BackupResult},
+        folder::Folder,
+        line,
+        pod::BackupPod,
+    },
     decide::backup::{
         chain::Chain,
         due::{BackupHistory, Primary},
@@ -81,13 +86,15 @@ impl<'a> TransferSource<'a> {
 
     /// Backs up the log of each database that has at least `min_bytes` of it, and brings the chains
     /// up to date. Returns the bytes of that log.
-    pub async fn update(&mut self, min_bytes: Option<u64>) -> Result<u64, BackupError> {
+    pub async fn update(&mut self, min_bytes: Option<u64>) -> BackupResult<u64> {
         let pod = self.pod;
         let (at, primary) = pod.primary().await?;
         self.primary = Some(at);
         let mut histories = pod.databases(at).await?;
         histories.retain(|name, _| self.transfer.databases.contains(name));
-        if let Some(name) = self.transfer.databases.iter().find(|it| !histories.contains_key(*it)) {
+        if let Some(name) =
+            self.transfer.databases.iter().find(|name| !histories.contains_key(*name))
+        {
             return Err(BackupError::transient(format!("{name} has left production's group")));
         }
         if min_bytes.is_some() {
@@ -117,8 +124,9 @@ impl<'a> TransferSource<'a> {
         &mut self,
         primary: &Primary,
         databases: &BTreeMap<DatabaseName, BackupHistory>,
-    ) -> Result<String, BackupError> {
-        let holds = |it: &&SourceLine| it.life == primary.life && it.at.elapsed() <= primary.uptime;
+    ) -> BackupResult<String> {
+        let holds =
+            |line: &&SourceLine| line.life == primary.life && line.at.elapsed() <= primary.uptime;
         if let Some(line) = self.line.as_ref().filter(holds) {
             return Ok(line.name.clone());
         }
@@ -138,7 +146,7 @@ impl DatabaseBackups {
         folder: Folder<'_>,
         history: &BackupHistory,
         round: &SourceRound<'_>,
-    ) -> Result<u64, BackupError> {
+    ) -> BackupResult<u64> {
         if self.path != folder.path {
             *self = Self { path: folder.path.clone(), ..Self::default() };
         }
@@ -152,7 +160,6 @@ impl DatabaseBackups {
         if is_due {
             let (receipt, header) =
                 folder.take(round.at, round.primary, history, BackupKind::Log).await?;
-            let receipt = Receipt { forced: round.primary.forced == Some(epoch), ..receipt };
             folder.write_manifest(&receipt, Some(&header)).await?;
             end = Some(receipt.last);
             // Otherwise somebody else has taken the log before it.

@@ -4,10 +4,13 @@
 //! backup has, so the script adds the MOVE clauses itself.
 
 use super::url::{self, Media};
-use crate::model::{
-    DatabaseName, GroupName, Lsn,
-    backup::{BackupKind, Store},
-    name::{bracket, literal},
+use crate::{
+    model::{
+        DatabaseName, GroupName, Lsn,
+        backup::{BackupKind, Store},
+        name::{bracket, literal},
+    },
+    sql::statement::recover,
 };
 use jiff::Timestamp;
 use std::collections::BTreeSet;
@@ -139,14 +142,15 @@ fn refuse_if(condition: &str, message: &str) -> String {
 }
 
 fn requirements(databases: &[PrintedDatabase]) -> String {
-    let major = databases.iter().map(|it| it.major).max().unwrap_or_default();
+    let major = databases.iter().map(|database| database.major).max().unwrap_or_default();
     let mut text = refuse_if(
         &format!("CAST(SERVERPROPERTY('ProductMajorVersion') AS int) < {major}"),
         &format!("The backups are from SQL Server version {major}. To fix: use a newer server"),
     );
     // Receipts come from the store, and this text is run as sysadmin.
-    let is_thumbprint = |it: &&String| it.len() == 40 && it.chars().all(|c| c.is_ascii_hexdigit());
-    let needed = databases.iter().flat_map(|it| &it.certificates).filter(is_thumbprint);
+    let is_thumbprint =
+        |text: &&String| text.len() == 40 && text.chars().all(|c| c.is_ascii_hexdigit());
+    let needed = databases.iter().flat_map(|database| &database.certificates).filter(is_thumbprint);
     for thumbprint in needed.collect::<BTreeSet<_>>() {
         text += &format!(
             "
@@ -175,7 +179,7 @@ DB_ID({name}) IS NOT NULL AND NOT EXISTS (
         AND ISNULL(f.redo_start_lsn, 0) <= {last})",
         name = name.literal(),
         file = literal(&format!("{stem}-1.mdf")),
-        last = backups.iter().map(|it| it.last).max().unwrap_or_default(),
+        last = backups.iter().map(|backup| backup.last).max().unwrap_or_default(),
     );
     let message = format!(
         "{name} exists, and is no unfinished restore of these backups. To fix: choose another name \
@@ -234,12 +238,7 @@ fn backups(PrintedDatabase { name, stem, moment, backups, .. }: &PrintedDatabase
 }
 
 fn recovery(database: &PrintedDatabase) -> String {
-    format!(
-        "    RESTORE DATABASE {} WITH RECOVERY{}{};\n",
-        database.name.quoted(),
-        if database.keeps_cdc { ", KEEP_CDC" } else { "" },
-        if database.enables_broker { ", ENABLE_BROKER" } else { "" },
-    )
+    format!("    {}\n", recover(&database.name, database.keeps_cdc, database.enables_broker))
 }
 
 #[cfg(test)]

@@ -106,14 +106,9 @@ pub fn read_files(answer: &Answer, site: &Site, stem: &str) -> Result<Vec<Databa
         let path = format!("{}/{stem}-{id}{ending}", folder.trim_end_matches('/'));
         let size = row.amount("Size")?;
         let (bytes, log_bytes) = if *folder == site.data_folder { (size, 0) } else { (0, size) };
-        let certificate = row.bytes("TDEThumbprint")?.map(|it| upper_hex(&it));
-        files.push(DatabaseFile {
-            logical: row.word("LogicalName")?,
-            path,
-            bytes,
-            log_bytes,
-            certificate,
-        });
+        let certificate = row.bytes("TDEThumbprint")?.map(|bytes| upper_hex(&bytes));
+        let logical = row.word("LogicalName")?;
+        files.push(DatabaseFile { logical, path, bytes, log_bytes, certificate });
     }
     Ok(files)
 }
@@ -177,11 +172,8 @@ impl<'a> RestoreStatement<'a> {
     /// Leaves the database RESTORING. SQL Server verifies the checksums of a backup that has them;
     /// the option CHECKSUM would refuse all others.
     pub fn apply(&self, files: &[DatabaseFile]) -> String {
-        format!(
-            "{}\n{}",
-            guard(self.database),
-            self.unguarded(files, self.kind == BackupKind::Full)
-        )
+        let restore = self.unguarded(files, self.kind == BackupKind::Full);
+        format!("{}\n{restore}", guard(self.database))
     }
 
     /// The same for a database that has no mark.
@@ -195,12 +187,8 @@ impl<'a> RestoreStatement<'a> {
         options.extend(self.stop.map(stop_at));
         options.extend(self.restarts.then(|| "RESTART".into()));
         options.push("NORECOVERY".into());
-        format!(
-            "RESTORE {} {} {};",
-            if self.kind == BackupKind::Log { "LOG" } else { "DATABASE" },
-            self.database.quoted(),
-            self.source(options)
-        )
+        let what = if self.kind == BackupKind::Log { "LOG" } else { "DATABASE" };
+        format!("RESTORE {what} {} {};", self.database.quoted(), self.source(options))
     }
 }
 
@@ -232,12 +220,8 @@ pub fn verify(query: &str) -> String {
 
 /// The first value of the first row.
 pub fn read_value(answer: &Answer) -> Result<String, String> {
-    let (_, cell) = answer
-        .iter()
-        .flatten()
-        .next()
-        .and_then(|row| row.cells().next())
-        .ok_or("no row returned")?;
+    let row = answer.iter().flatten().next();
+    let (_, cell) = row.and_then(|row| row.cells().next()).ok_or("no row returned")?;
     Ok(shown(cell)?.unwrap_or_else(|| "NULL".into()))
 }
 

@@ -39,14 +39,12 @@ SELECT DB_NAME(f.database_id) AS name FROM sys.master_files AS f WHERE f.physica
 pub fn read_destination(answer: &Answer) -> Result<ImportSite, String> {
     let mut certificates = Vec::new();
     for row in rows(answer, 3) {
-        certificates.extend(row.bytes("thumbprint")?.map(|it| upper_hex(&it)));
+        certificates.extend(row.bytes("thumbprint")?.map(|bytes| upper_hex(&bytes)));
     }
+    let log_volume = rows(answer, 2).next();
     Ok(ImportSite {
         site: read_site(answer)?,
-        free_for_logs: rows(answer, 2)
-            .next()
-            .map(|row| row.amount("available_bytes"))
-            .transpose()?,
+        free_for_logs: log_volume.map(|row| row.amount("available_bytes")).transpose()?,
         certificates,
         imported: rows(answer, 4).next().map(|row| row.database_name()).transpose()?,
     })
@@ -54,11 +52,8 @@ pub fn read_destination(answer: &Answer) -> Result<ImportSite, String> {
 
 /// What the files in an answer to RESTORE FILELISTONLY take on a volume for logs.
 pub fn read_log_bytes(answer: &Answer, files: &[DatabaseFile]) -> Result<u64, String> {
-    rows(answer, 0)
-        .zip(files)
-        .filter(|(_, file)| file.bytes == 0)
-        .map(|(row, _)| row.amount("Size"))
-        .sum()
+    let logs = rows(answer, 0).zip(files).filter(|(_, file)| file.bytes == 0);
+    logs.map(|(row, _)| row.amount("Size")).sum()
 }
 
 pub fn other_imports() -> String {

@@ -40,6 +40,10 @@ impl Media {
         Self { urls: paths, provider: None, region: String::new() }
     }
 
+    pub fn is_too_long(&self) -> bool {
+        self.urls.iter().any(|url| url.chars().count() > MAX_URL_LENGTH)
+    }
+
     pub fn devices(&self) -> String {
         let kind = if self.provider.is_some() { "URL" } else { "DISK" };
         let devices = self.urls.iter().map(|url| format!("{kind} = {}", literal(url)));

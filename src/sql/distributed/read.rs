@@ -73,10 +73,8 @@ fn read_trust(facts: &mut LinkProbe, certificates: &[Row], trusted: &[Row]) -> R
     for row in trusted.iter().map(Cells) {
         let Some(name) = row.text("name")? else { continue };
         let Some(partner) = name.strip_prefix(LINK) else { continue };
-        let trust = facts
-            .trusted
-            .entry(partner.into())
-            .or_insert(PartnerTrust { certificate: None, admitted: true });
+        let admitted = PartnerTrust { certificate: None, admitted: true };
+        let trust = facts.trusted.entry(partner.into()).or_insert(admitted);
         // A DENY overrides every GRANT. Without either, the partner is not admitted.
         trust.admitted &= row.text("state")?.is_some_and(|state| matches!(state.trim(), "G" | "W"));
     }
@@ -120,9 +118,8 @@ fn read_members(facts: &mut LinkProbe, rows: &[Row]) -> Result<(), String> {
             link.members.insert(name, LinkMember { mode, connected });
         } else if let (Some(group), Ok(name)) = (&mut facts.group, ReplicaName::new(name)) {
             let connected = connected == Some(true);
-            group
-                .members
-                .insert(name, LinkedReplica { mode, connected, databases: BTreeMap::new() });
+            let member = LinkedReplica { mode, connected, databases: BTreeMap::new() };
+            group.members.insert(name, member);
         }
     }
     Ok(())
@@ -204,9 +201,8 @@ struct SeedingTransfer {
 
 /// Whether a machine belongs to a replica, or to a Service of a group.
 fn is_at(machine: Option<&str>, partner: &str) -> bool {
-    let host = machine
-        .map(|machine| machine.split_once("://").map_or(machine, |(_, host)| host))
-        .unwrap_or_default();
+    let machine = machine.unwrap_or_default();
+    let host = machine.split_once("://").map_or(machine, |(_, host)| host);
     host.strip_prefix(partner)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', ':', '-']))
 }
@@ -240,8 +236,9 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
         };
         let transfer =
             transfers.iter().filter(fits).rfind(with).or_else(|| transfers.iter().rfind(fits));
-        let failure =
-            transfer.and_then(|it| it.failure.clone()).or(row.text("failure_state_desc")?);
+        let failure = transfer
+            .and_then(|transfer| transfer.failure.clone())
+            .or(row.text("failure_state_desc")?);
         Ok(Seeding {
             group: row.name("group_name")?,
             database: database.and_then(|name| DatabaseName::new(name).ok()),
@@ -250,8 +247,8 @@ fn read_seedings(rows: &[Row], transfers: &[Row]) -> Result<Vec<Seeding>, String
             state: row.text("current_state")?.unwrap_or_default(),
             took: row.number("took")?,
             age: row.duration("age")?,
-            bytes: transfer.and_then(|it| it.bytes),
-            total: transfer.and_then(|it| it.total),
+            bytes: transfer.and_then(|transfer| transfer.bytes),
+            total: transfer.and_then(|transfer| transfer.total),
             found_copy: failure.as_ref().is_some_and(|why| why.contains("Already Exists")),
             failure,
         })
@@ -263,7 +260,6 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, ClientSession>, String> {
     let mut sessions = BTreeMap::new();
     for row in rows.iter().map(Cells) {
         let id = row.number("session_id")?.ok_or("a session without an ID")?;
-        let oldest = row.duration("oldest")?;
         let session = ClientSession {
             since: row.text("since")?.unwrap_or_default(),
             login: row.text("original_login_name")?.unwrap_or_default(),
@@ -271,7 +267,7 @@ fn read_sessions(rows: &[Row]) -> Result<BTreeMap<i64, ClientSession>, String> {
             host: row.text("host_name")?.unwrap_or_default(),
             database: row.text("database_name")?,
             transactions: row.number("open_transaction_count")?.unwrap_or(0),
-            oldest_transaction: oldest,
+            oldest_transaction: row.duration("oldest")?,
             age: row.duration("age")?,
             rolling_back: row.number("rolling_back")?.unwrap_or(0) > 0,
         };

@@ -40,13 +40,13 @@ pub fn decode(data: &BTreeMap<String, Vec<u8>>) -> Result<ImportedObjects, Messa
         let entries = tables::decode(0, &text).map_err(|_| wrong("damaged"))?.entries;
         let is_orphan =
             |key: &str| key.split_once(PART).is_some_and(|(owner, _)| !entries.contains_key(owner));
-        if entries
-            .iter()
-            .any(|(key, it)| it.is_dropped || is_orphan(key) || !fits(kind, key, &it.item))
+        let mut all = entries.iter();
+        if all
+            .any(|(key, entry)| entry.is_dropped || is_orphan(key) || !fits(kind, key, &entry.item))
         {
             return Err(wrong("damaged"));
         }
-        objects.insert(kind, entries.into_iter().map(|(key, it)| (key, it.item)).collect());
+        objects.insert(kind, entries.into_iter().map(|(key, entry)| (key, entry.item)).collect());
     }
     Ok(objects)
 }

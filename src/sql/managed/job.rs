@@ -57,17 +57,15 @@ pub fn read(answer: &Answer) -> Result<AgentJobs, String> {
         let id = row.word("id")?;
         let steps = steps.remove(&id).unwrap_or_default();
         let schedules = schedules.remove(&id).unwrap_or_default();
+        let all = |rows: &[Cells<'_>], names| {
+            rows.iter().map(|row| parameters(row, names)).collect::<Result<Vec<_>, _>>()
+        };
+        let last_step = steps.len().max(1) as i64;
         let definition = JobDefinition {
             job: parameters(&row, &JOB)?,
-            steps: steps.iter().map(|it| parameters(it, &STEP)).collect::<Result<_, _>>()?,
-            start_step: row
-                .number("start_step_id")?
-                .unwrap_or(1)
-                .clamp(1, steps.len().max(1) as i64),
-            schedules: schedules
-                .iter()
-                .map(|it| parameters(it, &SCHEDULE))
-                .collect::<Result<_, _>>()?,
+            steps: all(&steps, STEP.as_slice())?,
+            start_step: row.number("start_step_id")?.unwrap_or(1).clamp(1, last_step),
+            schedules: all(&schedules, SCHEDULE.as_slice())?,
             has_server: row.number("servers")? > Some(0),
             is_of_sa: row.is_set("is_of_sa")?,
         };
@@ -90,7 +88,7 @@ pub fn read(answer: &Answer) -> Result<AgentJobs, String> {
 /// The largest jobs must not keep the others from being recorded.
 fn leave_out_largest(jobs: &mut AgentJobs) {
     let length = |job: &AgentJob| {
-        job.definition.as_ref().map_or(0, |it| json!(it.reveal()).to_string().len())
+        job.definition.as_ref().map_or(0, |text| json!(text.reveal()).to_string().len())
     };
     let mut all: Vec<_> = jobs.values_mut().map(|job| (length(job), job)).collect();
     all.sort_by_key(|(length, _)| *length);

@@ -65,7 +65,9 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message
         password,
     };
     // Only SQL Server opens this one.
-    if let Some((key, der)) = files.iter().find(|it| it.starts_with(&pvk::MAGIC)).zip(all.first()) {
+    if let Some((key, der)) =
+        files.iter().find(|file| file.starts_with(&pvk::MAGIC)).zip(all.first())
+    {
         return match password.reveal() {
             "" => Err(Message::with_remedy("key password is missing", "add that of private.pvk")),
             _ => Ok(given(der, key, password)),
@@ -75,8 +77,8 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message
     for file in &files {
         if is_pfx(file) {
             let archive = open_pfx(file, password.reveal())?;
-            all.extend(archive.certs.iter().map(|it| it.cert.as_der().to_vec()));
-            key = key.or(archive.keys.first().map(|it| it.key.as_der().to_vec()));
+            all.extend(archive.certs.iter().map(|bag| bag.cert.as_der().to_vec()));
+            key = key.or(archive.keys.first().map(|bag| bag.key.as_der().to_vec()));
         } else if key.is_none() {
             key = pem_key(file, password.reveal())?;
         }
@@ -91,9 +93,9 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message
             "make one that is",
         )
     };
-    let inner = PrivateKeyInfoRef::try_from(der.as_slice()).map(|it| it.private_key.as_bytes());
+    let inner = PrivateKeyInfoRef::try_from(der.as_slice()).map(|info| info.private_key.as_bytes());
     let key = RsaKey::from_pkcs1(inner.unwrap_or(&der)).ok_or_else(not_rsa)?;
-    let certificate = all.iter().find(|it| is_of(it, &key)).ok_or(Message::with_remedy(
+    let certificate = all.iter().find(|der| is_of(der, &key)).ok_or(Message::with_remedy(
         "the private key belongs to another certificate",
         "use files that were made together",
     ))?;
@@ -103,8 +105,8 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message
 }
 
 fn is_of(certificate: &[u8], key: &RsaKey) -> bool {
-    parse_x509_certificate(certificate).is_ok_and(|(_, it)| {
-        matches!(it.public_key().parsed(), Ok(PublicKey::RSA(public)) if key.has_modulus(public.modulus))
+    parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
+        matches!(parsed.public_key().parsed(), Ok(PublicKey::RSA(public)) if key.has_modulus(public.modulus))
     })
 }
 
@@ -127,7 +129,7 @@ fn open_pfx(file: &[u8], password: &str) -> Result<Pkcs12Archive, Message> {
 /// The private key in a PEM file, as PKCS #8 or PKCS #1.
 fn pem_key(file: &[u8], password: &str) -> Result<Option<Vec<u8>>, Message> {
     let blocks = pem::parse_many(text::certificates(file)).unwrap_or_default();
-    let Some(block) = blocks.into_iter().find(|it| it.tag().ends_with("PRIVATE KEY")) else {
+    let Some(block) = blocks.into_iter().find(|block| block.tag().ends_with("PRIVATE KEY")) else {
         return Ok(None);
     };
     if block.tag() != "ENCRYPTED PRIVATE KEY" && block.headers().get("DEK-Info").is_none() {

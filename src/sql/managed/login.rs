@@ -18,7 +18,7 @@ use tiberius::Row;
 pub fn batch() -> String {
     let carried = carried();
     let access: String =
-        SystemDatabase::VARIANTS.iter().map(|it| system_access::query(*it)).collect();
+        SystemDatabase::VARIANTS.iter().map(|database| system_access::query(*database)).collect();
     format!(
         "\
 SELECT l.name, l.type, l.sid, CAST(l.is_disabled AS int) AS disabled, l.default_database_name, l.default_language_name,
@@ -57,9 +57,8 @@ pub fn read(answer: &[Vec<Row>]) -> Result<Principals, String> {
                     cells.bytes("password_hash")?.ok_or("password hashes are not visible")?;
                 principals.passwords.insert(login.clone(), Hidden::new(upper_hex(&hash)));
                 principals.logins.extend(read_logins(std::slice::from_ref(row))?);
-                principals
-                    .languages
-                    .extend(cells.text("default_language_name")?.map(|language| (login, language)));
+                let language = cells.text("default_language_name")?;
+                principals.languages.extend(language.map(|language| (login, language)));
             }
             (kind, _) => {
                 let is_built_in = name.starts_with("NT ") || name.starts_with("BUILTIN\\");
@@ -71,9 +70,8 @@ pub fn read(answer: &[Vec<Row>]) -> Result<Principals, String> {
         }
     }
     for row in memberships.iter().map(Cells) {
-        principals
-            .memberships
-            .insert(Membership { role: text(&row, "role_name")?, member: text(&row, "name")? });
+        let membership = Membership { role: text(&row, "role_name")?, member: text(&row, "name")? };
+        principals.memberships.insert(membership);
     }
     principals.permissions =
         permissions.iter().map(|row| permission(&Cells(row))).collect::<Result<_, _>>()?;

@@ -144,21 +144,14 @@ pub fn counts(name: &str) -> bool {
 /// and the content. Lengths are in bytes, as 64 bits, most significant byte first.
 pub fn sha256<N: AsRef<str>, B: AsRef<[u8]>>(files: impl IntoIterator<Item = (N, B)>) -> String {
     let mut hash = Sha256::new();
-    for (name, bytes) in in_order(files) {
+    let files = files.into_iter().map(|(name, bytes)| (name.as_ref().to_owned(), bytes));
+    for (name, bytes) in BTreeMap::from_iter(files.filter(|(name, _)| counts(name))) {
         for part in [name.as_bytes(), bytes.as_ref()] {
             hash.update((part.len() as u64).to_be_bytes());
             hash.update(part);
         }
     }
     hex(&hash.finalize())
-}
-
-fn in_order<N: AsRef<str>, B>(files: impl IntoIterator<Item = (N, B)>) -> BTreeMap<String, B> {
-    files
-        .into_iter()
-        .map(|(name, bytes)| (name.as_ref().to_owned(), bytes))
-        .filter(|(name, _)| counts(name))
-        .collect()
 }
 
 /// Accepts names that a ConfigMap can have. Names that differ only in case are refused, since the

@@ -61,36 +61,29 @@ impl Run<'_> {
     }
 
     async fn file(&mut self, file: &File) -> Result<(), String> {
+        let File { name, sha256, batches } = file;
         let began = Instant::now();
-        let entry = self.own(&file.name, &statements::before_file(self.order, &file.name)).await?;
-        match is_done(&entry, &self.order.attempt, &file.sha256) {
+        let entry = self.own(name, &statements::before_file(self.order, name)).await?;
+        match is_done(&entry, &self.order.attempt, sha256) {
             Ok(false) => {}
             Ok(true) => {
-                (self.say)(&format!(
-                    "{}: skipped, done by an earlier run of this attempt",
-                    file.name
-                ));
+                (self.say)(&format!("{name}: skipped, done by an earlier run of this attempt"));
                 return Ok(());
             }
             Err(why) => {
                 self.reached.spoilt = true;
-                return Err(self.failed(&file.name, why));
+                return Err(self.failed(name, why));
             }
         }
-        (self.say)(&format!(
-            "{}: {} batches, sha256 {}",
-            file.name,
-            file.batches.len(),
-            file.sha256
-        ));
-        self.own(&file.name, &statements::started(self.order, &file.name, &file.sha256)).await?;
+        (self.say)(&format!("{name}: {} batches, sha256 {sha256}", batches.len()));
+        self.own(name, &statements::started(self.order, name, sha256)).await?;
         self.reached.started = true;
-        for batch in &file.batches {
+        for batch in batches {
             self.batch(file, batch).await?;
             self.reached.batches += 1;
         }
-        self.own(&file.name, &statements::done(self.order, &file.name, &file.sha256)).await?;
-        (self.say)(&format!("{}: done in {:.2} s", file.name, began.elapsed().as_secs_f64()));
+        self.own(name, &statements::done(self.order, name, sha256)).await?;
+        (self.say)(&format!("{name}: done in {:.2} s", began.elapsed().as_secs_f64()));
         Ok(())
     }
 
@@ -99,14 +92,12 @@ impl Run<'_> {
         let mut rows = 0;
         let number = self.reached.batches + 1;
         let all = file.batches.len();
+        let title = format!("batch {number} of {all}, lines {} to {}", batch.first, batch.last);
         for time in 1..=batch.times {
-            let turn = if batch.times > 1 {
-                format!(", run {time} of {}", batch.times)
-            } else {
-                String::new()
+            let which = match batch.times {
+                1 => title.clone(),
+                times => format!("{title}, run {time} of {times}"),
             };
-            let which =
-                format!("batch {number} of {all}, lines {} to {}{turn}", batch.first, batch.last);
             match self.client.run(&batch.text, self.order.batch_within).await {
                 Ok((more, _)) => rows += more,
                 Err(BatchError::Refused(token)) => {
@@ -117,9 +108,8 @@ impl Run<'_> {
                         0
                     };
                     let place = format!("{}:{}", file.name, batch.first.saturating_add(line));
-                    return Err(
-                        self.failed(&place, &format!("{} ({which})", describe_error(&token)))
-                    );
+                    let what = format!("{} ({which})", describe_error(&token));
+                    return Err(self.failed(&place, &what));
                 }
                 Err(BatchError::Lost(why)) => {
                     let place = format!("{}:{}", file.name, batch.first);
@@ -130,10 +120,7 @@ impl Run<'_> {
                 }
             }
         }
-        let mut line = format!(
-            "{}: batch {number} of {all}, lines {} to {}",
-            file.name, batch.first, batch.last
-        );
+        let mut line = format!("{}: {title}", file.name);
         if batch.times > 1 {
             let _ = write!(line, ", {} times", batch.times);
         }

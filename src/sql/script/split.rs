@@ -338,14 +338,16 @@ fn late_definition(code: &str) -> Option<String> {
     if definition(statements.next()?).is_some() {
         return None;
     }
-    statements.filter(|it| it.starts_with("CREATE") || it.starts_with("ALTER")).find_map(definition)
+    statements
+        .filter(|statement| statement.starts_with("CREATE") || statement.starts_with("ALTER"))
+        .find_map(definition)
 }
 
 fn definition(statement: &str) -> Option<String> {
     let verbs = ["CREATE OR ALTER", "CREATE", "ALTER"].into_iter();
     let kinds = ["VIEW", "PROCEDURE", "PROC", "FUNCTION", "TRIGGER"];
     let all = verbs.flat_map(|verb| kinds.map(|kind| format!("{verb} {kind}")));
-    all.chain(["CREATE SCHEMA".into()]).find(|it| statement.starts_with(&it.replace(' ', "")))
+    all.chain(["CREATE SCHEMA".into()]).find(|words| statement.starts_with(&words.replace(' ', "")))
 }
 
 /// Whether these arguments of RAISERROR give state 127 to a mere message, which the driver does not

@@ -43,10 +43,8 @@ pub(super) fn set(
             "IF EXISTS (SELECT 1 FROM sys.server_triggers AS t WHERE t.name = {})",
             literal(FENCE)
         );
-        return vec![Batch::new(
-            RunAs::Admin,
-            format!("{there}\n    DROP TRIGGER {trigger} ON ALL SERVER;"),
-        )];
+        let drop = format!("{there}\n    DROP TRIGGER {trigger} ON ALL SERVER;");
+        return vec![Batch::new(RunAs::Admin, drop)];
     };
     let guard = bracket(FENCE_GUARD);
     let text = literal(FENCE_GUARD);
@@ -104,12 +102,8 @@ END;",
 
 fn is_unlisted(allowed: &BTreeSet<LoginName>, context: &Context<'_>) -> String {
     let ours = [name::ACT, name::LOOK, name::ADMIN, FENCE_GUARD].map(literal);
-    let listed = ours
-        .into_iter()
-        .chain(allowed.iter().map(LoginName::literal))
-        .collect::<Vec<_>>()
-        .join(", ");
-    let mut condition = format!("ORIGINAL_LOGIN() NOT IN ({listed})");
+    let listed: Vec<_> = ours.into_iter().chain(allowed.iter().map(LoginName::literal)).collect();
+    let mut condition = format!("ORIGINAL_LOGIN() NOT IN ({})", listed.join(", "));
     if context.group.managed.copies(ObjectKind::Jobs) {
         condition += &format!(" AND NOT {}", session::is_agent("ORIGINAL_LOGIN()", "APP_NAME()"));
     }
@@ -182,10 +176,8 @@ const MARK: (&str, &str) = ("/* quorate ", " */");
 
 /// The mark in the text of a trigger. Empty if there is none.
 pub(in crate::sql) fn mark_of(text: &str) -> String {
-    let rest = text.split_once(MARK.0).map(|(_, rest)| rest);
-    rest.and_then(|rest| rest.split_once(MARK.1))
-        .map(|(mark, _)| mark.to_string())
-        .unwrap_or_default()
+    let marked = text.split_once(MARK.0).and_then(|(_, rest)| rest.split_once(MARK.1));
+    marked.map_or("", |(mark, _)| mark).into()
 }
 
 /// Whether a trigger with this text never opens by itself.

@@ -74,10 +74,8 @@ pub(super) fn join(holds_data: bool, context: &Context<'_>) -> Vec<Batch> {
 /// Microsoft's agent for Kubernetes gives its own login ALTER ANY DATABASE for this purpose, which
 /// is no smaller right.
 fn grant_create_any_database(context: &Context<'_>) -> Batch {
-    Batch::new(
-        RunAs::Admin,
-        format!("{}\n{}", alter("GRANT CREATE ANY DATABASE", context), grant_control().text),
-    )
+    let grant = alter("GRANT CREATE ANY DATABASE", context);
+    Batch::new(RunAs::Admin, format!("{grant}\n{}", grant_control().text))
 }
 
 /// Gives `quorate_act` CONTROL on the group and its links, as Microsoft's guide for Linux gives it
@@ -117,12 +115,8 @@ pub(super) fn set_seeding(
     epoch: u64,
     context: &Context<'_>,
 ) -> Batch {
-    modify(
-        name,
-        &format!("SEEDING_MODE = {}", if automatic { "AUTOMATIC" } else { "MANUAL" }),
-        epoch,
-        context,
-    )
+    let mode = if automatic { "AUTOMATIC" } else { "MANUAL" };
+    modify(name, &format!("SEEDING_MODE = {mode}"), epoch, context)
 }
 
 pub(super) fn set_connections(
@@ -131,12 +125,8 @@ pub(super) fn set_connections(
     epoch: u64,
     context: &Context<'_>,
 ) -> Batch {
-    modify(
-        name,
-        &format!("SECONDARY_ROLE (ALLOW_CONNECTIONS = {})", allowed.keyword()),
-        epoch,
-        context,
-    )
+    let option = format!("SECONDARY_ROLE (ALLOW_CONNECTIONS = {})", allowed.keyword());
+    modify(name, &option, epoch, context)
 }
 
 pub(super) fn set_session_timeout(
@@ -153,11 +143,8 @@ fn modify(name: &ReplicaName, option: &str, epoch: u64, context: &Context<'_>) -
 }
 
 pub(super) fn set_commit_quorum(epoch: u64, value: u32, context: &Context<'_>) -> Batch {
-    in_epoch(
-        &format!("SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = {value})"),
-        epoch,
-        context,
-    )
+    let change = format!("SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = {value})");
+    in_epoch(&change, epoch, context)
 }
 
 /// Changes the group on the recorded primary, unless a newer epoch is stored there.

@@ -19,7 +19,7 @@ struct ArchiveFolder {
     chain: Chain,
     /// Whether it is of the line whose end is the last state.
     is_current: bool,
-    /// Its later moments belong to somebody else.
+    /// Its backups after this time belong to another group.
     until: Option<Timestamp>,
 }
 
@@ -55,8 +55,14 @@ impl Archive {
         };
         all.iter_mut().for_each(|(_, catalogue)| catalogue.receipts.retain(counts));
         all.retain(|(_, catalogue)| *catalogue != Catalogue::default());
-        all.sort_by_cached_key(|(_, it)| {
-            Reverse(it.receipts.iter().map(|it| (it.files.epoch, it.written())).max())
+        all.sort_by_cached_key(|(_, catalogue)| {
+            Reverse(
+                catalogue
+                    .receipts
+                    .iter()
+                    .map(|receipt| (receipt.files.epoch, receipt.written()))
+                    .max(),
+            )
         });
         let mut folders = Vec::new();
         for (index, (line, until)) in history.iter().enumerate() {
@@ -65,12 +71,8 @@ impl Archive {
                 all.iter().filter(|(folder, _)| folder.split('/').next() == Some(line))
             {
                 let chain = Chain::new(&catalogue.receipts);
-                folders.push(ArchiveFolder {
-                    path: format!("{group}/{folder}"),
-                    chain,
-                    is_current,
-                    until: *until,
-                });
+                let path = format!("{group}/{folder}");
+                folders.push(ArchiveFolder { path, chain, is_current, until: *until });
             }
         }
         Self(folders)
@@ -93,29 +95,29 @@ impl Archive {
         self.of(database).next().is_some() && (moment.is_some() || self.current(database).is_some())
     }
 
-    /// What can be restored of the database that lives now.
+    /// What can be restored of the current database.
     pub fn spans(&self, database: &DatabaseName) -> Vec<Span> {
         self.current(database).map(|folder| folder.chain.spans()).unwrap_or_default()
     }
 
-    /// The folder of the database that lives now, and its log backups after a position.
+    /// The folder of the current database, and its log backups after a position.
     pub fn after(&self, database: &DatabaseName, redo: Lsn) -> Option<(String, RestorePlan)> {
         let folder = self.current(database)?;
         Some((folder.path.clone(), folder.chain.after(redo)?))
     }
 
-    /// Where the last backup of the database that lives now ends.
+    /// Where the last backup of the current database ends.
     pub fn end(&self, database: &DatabaseName) -> Option<Lsn> {
         let chain = &self.current(database)?.chain;
         chain.last_log().into_iter().chain(chain.data()).map(|receipt| receipt.last).max()
     }
 
-    /// Whether the database that lives now has a log backup.
+    /// Whether the current database has a log backup.
     pub fn has_log(&self, database: &DatabaseName) -> bool {
         self.current(database).is_some_and(|folder| folder.chain.last_log().is_some())
     }
 
-    /// The way to a moment that begins with the backups of the previous version.
+    /// A restore to a point in time that begins with the backups of the previous version.
     pub fn plan_across(
         &self,
         earlier: &Self,
@@ -142,8 +144,8 @@ impl Archive {
         })
     }
 
-    /// The newest folder that has a way to the moment, and that way. Errors: a sentence with the
-    /// nearest moments.
+    /// The newest folder whose backups reach the point in time, and the restore plan. The error
+    /// names the nearest restorable times.
     pub fn plan(
         &self,
         database: &DatabaseName,
@@ -168,19 +170,11 @@ impl Archive {
         let mut ends = BTreeSet::new();
         for folder in self.of(database) {
             for span in folder.chain.spans().iter().filter(|span| folder.counts_at(span.from)) {
-                ends.extend([
-                    span.from,
-                    second(folder.until.map_or(span.to, |until| until.min(span.to))),
-                ]);
+                let to = folder.until.map_or(span.to, |until| until.min(span.to));
+                ends.extend([span.from, second(to)]);
             }
-            ends.extend(
-                folder
-                    .chain
-                    .kept
-                    .iter()
-                    .map(|full| full.ended)
-                    .filter(|ended| folder.counts_at(*ended)),
-            );
+            let kept = folder.chain.kept.iter().map(|full| full.ended);
+            ends.extend(kept.filter(|ended| folder.counts_at(*ended)));
         }
         let Some(moment) = moment else {
             let last = ends.last().map_or_else(|| "none".into(), ToString::to_string);
@@ -192,26 +186,27 @@ impl Archive {
                 format!("choose a point in time (latest restorable: {last})"),
             ));
         };
-        let nearest = match (ends.range(..moment).next_back(), ends.range(moment..).next()) {
-            (Some(before), Some(after)) => Message::with_remedy(
+        let (why, remedy) = match (ends.range(..moment).next_back(), ends.range(moment..).next()) {
+            (Some(before), Some(after)) => (
                 format!("its backups have a gap between {before} and {after}"),
                 "choose one of those times",
             ),
-            (Some(last), None) => Message::with_remedy(
+            (Some(last), None) => (
                 format!("its backups end at {last}"),
                 "wait for a log backup that reaches your time; only if none will come, choose that \
                  time, and lose what came later",
             ),
-            (None, Some(first)) => Message::with_remedy(
-                format!("its backups begin at {first}"),
-                "choose that time or later",
-            ),
-            (None, None) => Message::with_remedy(
-                "no log backup follows its full backup",
-                "omit the point in time",
-            ),
+            (None, Some(first)) => {
+                (format!("its backups begin at {first}"), "choose that time or later")
+            }
+            (None, None) => {
+                ("no log backup follows its full backup".into(), "omit the point in time")
+            }
         };
-        Err(nearest.prefixed(format!("{database} cannot be restored to {moment}: ")))
+        Err(Message::with_remedy(
+            format!("{database} cannot be restored to {moment}: {why}"),
+            remedy,
+        ))
     }
 }
 

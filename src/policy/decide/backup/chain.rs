@@ -15,7 +15,7 @@ pub struct Chain {
     runs: Vec<LogChain>,
     /// Full backups, and the differential ones that rest on them. Oldest first.
     data: Vec<Receipt>,
-    /// Full backups that stand for a moment by themselves.
+    /// The full backups of `Backup` objects, which restore a point in time without log backups.
     pub(super) kept: Vec<Receipt>,
     /// When each data backup in the folder ended, also those that are left out.
     pub(super) stored: BTreeSet<Timestamp>,
@@ -24,7 +24,7 @@ pub struct Chain {
     abandoned: Vec<(Timestamp, Chain)>,
 }
 
-/// Log backups of which each begins where the one before ends.
+/// An unbroken log chain: each log backup begins at the LSN where the one before ends.
 #[derive(Clone, Debug)]
 struct LogChain {
     logs: Vec<Receipt>,
@@ -100,14 +100,18 @@ impl Chain {
     pub fn new(receipts: &[Receipt]) -> Self {
         let eras = receipts
             .iter()
-            .map(|it| it.files.epoch / EPOCHS_PER_ERA * EPOCHS_PER_ERA)
+            .map(|receipt| receipt.files.epoch / EPOCHS_PER_ERA * EPOCHS_PER_ERA)
             .filter(|first| *first > 0);
-        let forced: BTreeSet<_> =
-            receipts.iter().filter(|it| it.forced).map(|it| it.files.epoch).chain(eras).collect();
+        let forced: BTreeSet<_> = receipts
+            .iter()
+            .filter(|receipt| receipt.forced)
+            .map(|receipt| receipt.files.epoch)
+            .chain(eras)
+            .collect();
         let abandoned = forced.into_iter().filter_map(|epoch| {
             let (before, after): (Vec<_>, Vec<_>) =
-                receipts.iter().partition(|it| it.files.epoch < epoch);
-            Some((after.iter().map(|it| it.began).min()?, Self::of_newest_epoch(&before)))
+                receipts.iter().partition(|receipt| receipt.files.epoch < epoch);
+            Some((after.iter().map(|receipt| receipt.began).min()?, Self::of_newest_epoch(&before)))
         });
         Self {
             abandoned: abandoned.collect(),
@@ -145,27 +149,21 @@ impl Chain {
         let run = |logs: &[&Receipt]| {
             let first = logs.first()?.first;
             let end = logs.last()?;
-            let idle = receipts.iter().filter(|it| {
-                it.is_idle() && (it.files.epoch, it.last) == (end.files.epoch, end.last)
+            let idle = receipts.iter().filter(|receipt| {
+                receipt.is_idle()
+                    && (receipt.files.epoch, receipt.last) == (end.files.epoch, end.last)
             });
             let reach = idle
                 .max_by_key(|idle| (idle.stored, idle.began))
                 .map_or(end.began, |idle| idle.began.max(end.began));
-            Some(LogChain {
-                logs: logs.iter().copied().cloned().collect(),
-                first,
-                last: end.last,
-                reach,
-            })
+            let logs = logs.iter().copied().cloned().collect();
+            Some(LogChain { logs, first, last: end.last, reach })
         };
         let runs = logs.chunk_by(|a, b| a.last == b.first).filter_map(run).collect();
         let kept =
             receipts.iter().copied().filter(|receipt| receipt.keep.is_some()).cloned().collect();
-        let stored = receipts
-            .iter()
-            .filter(|it| it.files.kind != BackupKind::Log)
-            .map(|it| it.ended)
-            .collect();
+        let all_data = receipts.iter().filter(|receipt| receipt.files.kind != BackupKind::Log);
+        let stored = all_data.map(|receipt| receipt.ended).collect();
         Self { runs, data, kept, stored, abandoned: Vec::new() }
     }
 
@@ -201,6 +199,11 @@ impl Chain {
     /// The newest log backup that has a file.
     pub fn last_log(&self) -> Option<&Receipt> {
         self.runs.last()?.logs.last()
+    }
+
+    /// The newest log backup and the newest data backup.
+    pub fn newest(&self) -> impl Iterator<Item = &Receipt> {
+        self.last_log().into_iter().chain(self.data.last())
     }
 
     /// Whether log backups go on from this data backup.
@@ -241,7 +244,7 @@ impl Chain {
         spans.iter().enumerate().filter_map(gap).collect()
     }
 
-    /// The way to a moment, or to the end of all that is there. `None`: there is none.
+    /// The restore to a point in time, or to the last backup. `None`: there is none.
     pub fn plan(&self, moment: Option<Timestamp>) -> Option<RestorePlan> {
         let Some(moment) = moment else { return self.to_the_end() };
         let mut abandoned = self.abandoned.iter().filter(|(until, _)| moment < *until);
@@ -281,7 +284,12 @@ impl Chain {
             let data = self.data.iter().find(|data| is_it(data) && data.last == redo)?;
             logs.get(self.runs.last()?.after(data)?..)?
         };
-        Some(rest.iter().filter(|it| it.first < it.last && redo < it.last).cloned().collect())
+        Some(
+            rest.iter()
+                .filter(|receipt| receipt.first < receipt.last && redo < receipt.last)
+                .cloned()
+                .collect(),
+        )
     }
 
     fn to_the_end(&self) -> Option<RestorePlan> {
@@ -311,13 +319,8 @@ impl Chain {
             log.ended >= moment
                 && (at + 1 >= end || log.ended.duration_since(moment) < HEADER_TIME_MARGIN)
         };
-        let logs = run
-            .logs
-            .iter()
-            .enumerate()
-            .take(end + 1)
-            .skip(next)
-            .filter(|(_, log)| log.first < log.last);
+        let logs = run.logs.iter().enumerate().take(end + 1).skip(next);
+        let logs = logs.filter(|(_, log)| log.first < log.last);
         let logs =
             logs.map(|(at, log)| RestoreStep { receipt: log.clone(), stops: stops(at, log) });
         Some(self.beginning(data).into_iter().chain(logs).collect())

@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 
 /// So many holes are reported.
 pub const MAX_HOLES: usize = 10;
-/// So many data backups are remembered, to miss them.
+/// This many data backups are remembered, to notice when one vanishes from the store.
 const MAX_REMEMBERED_BACKUPS: usize = 100;
 /// Clocks that are further apart are worth a warning.
 const CLOCK_SKEW_THRESHOLD: SignedDuration = SignedDuration::from_mins(1);
 
-/// What keeps failing.
+/// The backup tasks that keep failing.
 #[derive(Clone, Debug, Default)]
 pub struct BackupFailures {
     pub log: Option<Problem>,
@@ -101,10 +101,9 @@ impl Situation<'_> {
         report.problem = report
             .problem
             .or_else(|| data.take_if(|_| second_missed.is_some_and(|at| at <= self.now)));
-        let vanished = report
-            .vanished
-            .clone()
-            .map(|(_, message)| Problem::new(BackupFault::BackupVanished, message));
+        let vanished = report.vanished.clone();
+        let vanished =
+            vanished.map(|(_, message)| Problem::new(BackupFault::BackupVanished, message));
         let warnings = [
             data,
             vanished,
@@ -126,27 +125,19 @@ impl Situation<'_> {
     fn vanished(&self, chain: &Chain, from: Option<Timestamp>) -> Option<Message> {
         let is_gone = |ended: &Timestamp| !chain.stored.contains(ended);
         let lacks_log = |ended: &Timestamp| {
-            chain.data().iter().any(|it| it.ended == *ended && !chain.goes_on_from(it))
+            chain.data().iter().any(|data| data.ended == *ended && !chain.goes_on_from(data))
         };
         let is_short = from.is_none_or(|from| self.is_retained(from));
-        let what =
-            match self.before.from.filter(|first| is_short && (is_gone(first) || lacks_log(first)))
-            {
-                Some(first) => {
-                    format!(
-                        "times from {first} to {} are no longer restorable",
-                        from.unwrap_or(second(self.now))
-                    )
-                }
-                None => {
-                    let gone = self
-                        .before
-                        .data_backups
-                        .iter()
-                        .find(|ended| is_gone(ended) && self.is_retained(**ended))?;
-                    format!("the data backup from {gone} is missing")
-                }
-            };
+        let lost =
+            self.before.from.filter(|first| is_short && (is_gone(first) || lacks_log(first)));
+        let what = if let Some(first) = lost {
+            let to = from.unwrap_or(second(self.now));
+            format!("times from {first} to {to} are no longer restorable")
+        } else {
+            let mut known = self.before.data_backups.iter();
+            let gone = known.find(|ended| is_gone(ended) && self.is_retained(**ended))?;
+            format!("the data backup from {gone} is missing")
+        };
         Some(Message::with_remedy(
             format!("backups of {} have vanished from the bucket: {what}", self.name),
             "find out what deletes them, and check that no lifecycle rule is shorter than \
@@ -160,8 +151,9 @@ impl Situation<'_> {
         // only once the log is late.
         let failures =
             log.iter().chain(data.iter().filter(|_| to.is_none() || broken_by.is_some()));
-        if let Some(failure) =
-            failures.filter(|it| it.cause != BackupFault::LogBackupLate).min_by_key(|it| it.cause)
+        if let Some(failure) = failures
+            .filter(|failure| failure.cause != BackupFault::LogBackupLate)
+            .min_by_key(|failure| failure.cause)
         {
             return Some(failure.clone());
         }
@@ -173,10 +165,10 @@ impl Situation<'_> {
             None => fact.into(),
         };
         let (cause, message) = match (to, broken_by) {
-            (None, _) => (
-                BackupFault::FirstBackup,
-                because(format!("the first backup of {name} is not complete yet")),
-            ),
+            (None, _) => {
+                let fact = format!("the first backup of {name} is not complete yet");
+                (BackupFault::FirstBackup, because(fact))
+            }
             (_, Some(by)) => {
                 let by = if by.is_empty() { by } else { format!(" (taken by {by})") };
                 let fact = format!(
@@ -189,10 +181,8 @@ impl Situation<'_> {
                 if self.now.duration_since(to).as_secs_f64()
                     > 2.0 * self.policy.log_interval.as_secs_f64() =>
             {
-                (
-                    BackupFault::LogBackupLate,
-                    because(format!("the log of {name} was last backed up at {to}")),
-                )
+                let fact = format!("the log of {name} was last backed up at {to}");
+                (BackupFault::LogBackupLate, because(fact))
             }
             _ => return None,
         };
@@ -204,7 +194,8 @@ impl Situation<'_> {
         let Pressure { free, unsaved, .. } = &self.database.pressure;
         let mut warnings = self.before.warnings.iter();
         if self.before.log_warning_percent == Some(level)
-            && let Some(reported) = warnings.find(|it| it.cause == BackupFault::LogGrowing)
+            && let Some(reported) =
+                warnings.find(|warning| warning.cause == BackupFault::LogGrowing)
         {
             return reported.clone();
         }

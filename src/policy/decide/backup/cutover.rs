@@ -33,30 +33,30 @@ fn copy<'a>(
     replica: &ReplicaName,
     name: &DatabaseName,
 ) -> Option<&'a DatabaseFacts> {
-    view.facts(replica)?.databases.get(name).map(|it| &**it)
+    view.facts(replica)?.databases.get(name).map(|facts| &**facts)
 }
 
 /// Whether the primary has a database online in the group.
 fn is_added(view: &View<'_>, name: &DatabaseName) -> bool {
     view.primary().is_some_and(|own| own.databases.contains_key(name))
         && copy(view, view.record.primary(), name)
-            .is_some_and(|it| it.in_group && it.state == "ONLINE")
+            .is_some_and(|copy| copy.in_group && copy.state == "ONLINE")
 }
 
 /// Whether nothing may be seeded to a replica yet.
 pub fn holds_seeding(view: &View<'_>, replica: &ReplicaName) -> bool {
-    view.record.cutover.as_ref().is_some_and(|it| it.unjoined.contains(replica))
+    view.record.cutover.as_ref().is_some_and(|cutover| cutover.unjoined.contains(replica))
         || view.observation.is_restored_by_upgrade()
 }
 
 /// Whether a replica keeps its fence, because it may have recovered a copy and lost its role before
 /// that was added. What clients wrote there would be dropped.
 pub fn holds_fence(view: &View<'_>, replica: &ReplicaName) -> bool {
-    let mut names = view.record.cutover.iter().flat_map(|it| it.databases.keys());
+    let mut names = view.record.cutover.iter().flat_map(|cutover| cutover.databases.keys());
     holds_seeding(view, replica)
         && replica != view.record.primary()
         && names.any(|name| {
-            copy(view, replica, name).is_none_or(|it| !it.in_group && it.state != "RESTORING")
+            copy(view, replica, name).is_none_or(|copy| !copy.in_group && copy.state != "RESTORING")
         })
 }
 
@@ -65,15 +65,15 @@ fn begin(view: &View<'_>) -> Option<CutoverRecord> {
     let observation = view.observation;
     let (names, done) = restore::for_cutover(observation)?;
     let import = observation.import_from();
-    let with_data = observation.wanted().filter(|(_, it)| it.mode.holds_data());
+    let with_data = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
     let replicas: Vec<_> = with_data.map(|(name, _)| name.clone()).collect();
     let database = |(index, name)| {
-        let copies = replicas.iter().filter(|it| done.copies.contains(&it.to_string()));
+        let copies = replicas.iter().filter(|replica| done.copies.contains(&replica.to_string()));
         let database = CutoverDatabase {
             copies: copies.cloned().collect(),
-            keep_cdc: import.map_or(done.keep_cdc.contains(&index), |it| it.keep_cdc),
+            keep_cdc: import.map_or(done.keep_cdc.contains(&index), |import| import.keep_cdc),
             enable_broker: import
-                .map_or(done.enable_broker.contains(&index), |it| it.enable_broker),
+                .map_or(done.enable_broker.contains(&index), |import| import.enable_broker),
             needs_backup: false,
         };
         (name, database)
@@ -99,7 +99,7 @@ fn begin(view: &View<'_>) -> Option<CutoverRecord> {
 /// group can get. No writer is let in before the group `has_logins`.
 pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: bool) -> Vec<Step> {
     let awaits_tail =
-        view.observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog);
+        view.observation.import_from().is_some_and(|import| import.cutover == CutoverMode::TailLog);
     if awaits_tail && view.observation.is_importing() {
         record.awaited_tail = Some(view.observation.group.uid.clone());
     }
@@ -113,7 +113,7 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
     };
     let observation = view.observation;
     // A twin has taken the lead, and brings its own databases and fence.
-    if twin::record(observation).is_some_and(|it| !it.state.takes_writes()) {
+    if twin::record(observation).is_some_and(|twin| !twin.state.takes_writes()) {
         if next.opened.is_none() {
             next.opened = Some(observation.at);
             next.given_up = Some(true);
@@ -144,8 +144,8 @@ pub fn advance(view: &View<'_>, record: &mut Election, quorum: u32, has_logins: 
 /// Whether the group was deleted during this cutover. That is the way back, so the source may have
 /// taken writes since.
 fn is_abandoned(observation: &Observation) -> bool {
-    observation.running_cutover().is_some_and(|it| it.owner != observation.group.uid)
-        && observation.import_from().is_some_and(|it| it.cutover == CutoverMode::TailLog)
+    observation.running_cutover().is_some_and(|cutover| cutover.owner != observation.group.uid)
+        && observation.import_from().is_some_and(|import| import.cutover == CutoverMode::TailLog)
 }
 
 /// Returns an event for each copy that is given up because SQL Server refused it.
@@ -160,8 +160,8 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
         database.needs_backup |=
             failure(primary).is_some_and(|failure| failure.number == Some(NEEDS_BACKUP));
         // Without FULL recovery there was no log chain that the copies could go on with.
-        let is_simple =
-            copy(view, primary, name).is_some_and(|it| it.state == "ONLINE" && !it.full_recovery);
+        let is_simple = copy(view, primary, name)
+            .is_some_and(|copy| copy.state == "ONLINE" && !copy.full_recovery);
         database.needs_backup |= is_simple;
         database.copies.retain(|replica| {
             if replica == primary {
@@ -177,25 +177,26 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
                 events.push(Step::EmitEvent { reason: Reason::CopyNotRestored, message });
                 return false;
             }
-            let started = view.facts(replica).map_or(0, |it| it.server.started).max(cutover.began);
+            let started =
+                view.facts(replica).map_or(0, |facts| facts.server.started).max(cutover.began);
             let may_hide = observation.since(started / 1_000) < HIDDEN_DATABASE_GRACE_PERIOD;
-            let is_lost = view.facts(replica).is_some_and(|it| {
-                !it.databases.contains_key(name) && (it.group.is_none() || !may_hide)
+            let is_lost = view.facts(replica).is_some_and(|facts| {
+                !facts.databases.contains_key(name) && (facts.group.is_none() || !may_hide)
             });
-            let is_recovered =
-                copy(view, replica, name).is_some_and(|it| !it.in_group && it.state != "RESTORING");
+            let is_recovered = copy(view, replica, name)
+                .is_some_and(|copy| !copy.in_group && copy.state != "RESTORING");
             !(is_lost || is_added(view, name) && is_recovered)
         });
     }
     let names = || cutover.databases.keys();
-    if names().all(|name| copy(view, primary, name).is_some_and(|it| it.state == "ONLINE")) {
+    if names().all(|name| copy(view, primary, name).is_some_and(|copy| copy.state == "ONLINE")) {
         cutover.recovered.get_or_insert(observation.at);
     }
     if cutover.opened.is_some() || names().all(|name| is_added(view, name)) {
         cutover.unjoined.retain(|replica| {
             let is_outside = |(name, database): (_, &CutoverDatabase)| {
                 copy(view, replica, name)
-                    .map_or(database.copies.contains(replica), |it| !it.in_group)
+                    .map_or(database.copies.contains(replica), |copy| !copy.in_group)
             };
             observation.group.replicas.contains_key(replica)
                 && replica != primary
@@ -206,19 +207,16 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
 }
 
 fn step(view: &View<'_>, replica: &ReplicaName, name: &DatabaseName, step: RestoredStep) -> Step {
-    Step::Cutover {
-        replica: replica.clone(),
-        database: name.clone(),
-        epoch: view.record.epoch,
-        step,
-    }
+    let epoch = view.record.epoch;
+    Step::Cutover { replica: replica.clone(), database: name.clone(), epoch, step }
 }
 
 fn on_primary(view: &View<'_>, cutover: &CutoverRecord, has_logins: bool) -> Vec<Step> {
     let primary = view.record.primary();
     let Some((facts, own)) = view.primary_facts().zip(view.primary()) else { return vec![] };
     let is_seeded = |replica: &&ReplicaName| {
-        *replica != primary && own.members.get(*replica).is_some_and(|it| !it.seeded_by_hand)
+        *replica != primary
+            && own.members.get(*replica).is_some_and(|member| !member.seeded_by_hand)
     };
     let manual = |replica: &ReplicaName| Step::SetSeeding {
         primary: primary.clone(),
@@ -227,7 +225,7 @@ fn on_primary(view: &View<'_>, cutover: &CutoverRecord, has_logins: bool) -> Vec
         epoch: view.record.epoch,
     };
     let mut steps: Vec<_> = cutover.unjoined.iter().filter(is_seeded).map(manual).collect();
-    if !steps.is_empty() || !facts.fence.as_ref().is_some_and(|it| it.enabled) {
+    if !steps.is_empty() || !facts.fence.as_ref().is_some_and(|fence| fence.enabled) {
         return steps;
     }
     for (name, database) in &cutover.databases {
@@ -259,11 +257,13 @@ fn on_primary(view: &View<'_>, cutover: &CutoverRecord, has_logins: bool) -> Vec
 fn on_secondaries(view: &View<'_>, cutover: &CutoverRecord) -> Vec<Step> {
     let primary = view.record.primary();
     let mut steps = Vec::new();
-    for replica in cutover.unjoined.iter().filter(|it| *it != primary && view.is_following(it)) {
+    for replica in
+        cutover.unjoined.iter().filter(|replica| *replica != primary && view.is_following(replica))
+    {
         let next = cutover.databases.iter().filter(|(name, _)| {
             is_added(view, name)
-                && view.member(replica).is_some_and(|it| it.databases.contains_key(*name))
-                && copy(view, replica, name).is_some_and(|it| !it.in_group)
+                && view.member(replica).is_some_and(|member| member.databases.contains_key(*name))
+                && copy(view, replica, name).is_some_and(|copy| !copy.in_group)
         });
         for (name, database) in next {
             let next = if database.copies.contains(replica) {
@@ -289,7 +289,7 @@ fn may_open(view: &View<'_>, cutover: &CutoverRecord, quorum: u32) -> bool {
         *replica != view.record.primary()
             && view.mode_of(replica) == Mode::Synchronous
             && view.is_following(replica)
-            && cutover.databases.values().all(|it| it.copies.contains(*replica))
+            && cutover.databases.values().all(|database| database.copies.contains(*replica))
     };
     let joining = observation.replicas.keys().filter(can_join).count() as u32;
     let needed = match observation.import_from() {
@@ -341,19 +341,17 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     };
     let copy = copy(view, primary, name);
     let has_not_joined = own.databases.contains_key(name)
-        && copy.is_some_and(|it| !it.in_group && it.state == "RESTORING");
-    let is_broken = copy.is_some_and(|it| ["SUSPECT", "RECOVERY_PENDING"].contains(&&*it.state));
+        && copy.is_some_and(|copy| !copy.in_group && copy.state == "RESTORING");
+    let is_broken =
+        copy.is_some_and(|copy| ["SUSPECT", "RECOVERY_PENDING"].contains(&&*copy.state));
     if has_not_joined || is_broken || !database.copies.contains(primary) {
-        let others =
-            list(database.copies.iter().filter(|it| *it != primary)).filter(|_| !has_not_joined);
-        let remedy = others.map_or(way_back, |it| format!("fail over to one of {it}"));
-        let message = Message::with_remedy(
-            format!("the primary {primary} has no usable copy of {name}"),
-            remedy,
-        );
-        return Some((Reason::RestoreFailed, message));
+        let others = list(database.copies.iter().filter(|replica| *replica != primary))
+            .filter(|_| !has_not_joined);
+        let remedy = others.map_or(way_back, |others| format!("fail over to one of {others}"));
+        let cause = format!("the primary {primary} has no usable copy of {name}");
+        return Some((Reason::RestoreFailed, Message::with_remedy(cause, remedy)));
     }
-    let message = match copy.map(|it| it.state.as_str()) {
+    let message = match copy.map(|copy| copy.state.as_str()) {
         Some("ONLINE") if database.needs_backup => format!(
             "SQL Server demands a full backup of {name} before it joins the group; that reads \
              the whole database, and takes long"
@@ -365,8 +363,9 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
 }
 
 fn joining_in_words(view: &View<'_>, cutover: &CutoverRecord) -> String {
-    let seeded = view.observation.wanted().filter(|(replica, it)| {
-        it.mode.holds_data() && cutover.databases.values().any(|it| !it.copies.contains(*replica))
+    let seeded = view.observation.wanted().filter(|(replica, wanted)| {
+        wanted.mode.holds_data()
+            && cutover.databases.values().any(|database| !database.copies.contains(*replica))
     });
     let waits = "writers wait for the secondaries to synchronize";
     list(seeded.map(|(replica, _)| replica)).map_or(waits.into(), |seeded| {

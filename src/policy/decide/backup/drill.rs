@@ -36,6 +36,7 @@ pub(super) fn job(observation: &Observation) -> Option<Job> {
         let end = all.values().map(|report| report.to).min().flatten();
         all.values().all(|report| report.from.is_some() && report.from <= end)
     });
+    let sizes = reports.iter().flatten().map(|(_, report)| report.bytes);
     let job = Job {
         kind: JobKind::Drill,
         id: format!("{settings}-{}", last.map_or(0, |last| last.at.as_second())),
@@ -44,10 +45,7 @@ pub(super) fn job(observation: &Observation) -> Option<Job> {
             databases: recoverable::databases(observation).cloned().collect(),
             verify: drill.verify.clone(),
         },
-        bytes: reports
-            .iter()
-            .flatten()
-            .fold(0, |sum: u64, (_, report)| sum.saturating_add(report.bytes)),
+        bytes: sizes.fold(0, u64::saturating_add),
     };
     (reports.is_some() || jobs::facts(observation, &job).is_some()).then_some(job)
 }
@@ -59,11 +57,8 @@ pub fn last(observation: &Observation) -> Option<LastDrill> {
         Some(JobOutcome::Failed(problem)) => Err(problem.message.clone()),
         Some(JobOutcome::NothingToRestore) | None => return observation.backups.last_drill.clone(),
     };
-    Some(LastDrill {
-        at: now(observation),
-        settings: settings(observation.backup_spec()?),
-        outcome,
-    })
+    let settings = settings(observation.backup_spec()?);
+    Some(LastDrill { at: now(observation), settings, outcome })
 }
 
 /// Whether a recent drill has succeeded. `None`: the spec asks for none.
@@ -74,10 +69,8 @@ pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
         || "the next starts once every database has a data backup and a later log backup".into();
     let next = || job(observation).map_or_else(waits, |job| jobs::in_words(observation, &job));
     let Some(last) = last(observation).filter(|last| last.settings == settings(backup)) else {
-        return Some((
-            Reason::FirstDrill,
-            format!("no drill has finished with these settings yet; {}", next()).into(),
-        ));
+        let message = format!("no drill has finished with these settings yet; {}", next());
+        return Some((Reason::FirstDrill, message.into()));
     };
     let second = schedule
         .next(last.at, &TimeZone::UTC)

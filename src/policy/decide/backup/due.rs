@@ -103,11 +103,7 @@ pub enum Log {
 
 /// Whether the store knows of a later primary. What this one backs up would be left out.
 pub fn is_deposed(chain: &Chain, primary: &Primary) -> bool {
-    chain
-        .last_log()
-        .into_iter()
-        .chain(chain.data().last())
-        .any(|receipt| receipt.files.epoch > primary.epoch)
+    chain.newest().any(|receipt| receipt.files.epoch > primary.epoch)
 }
 
 /// `round`: an interval has begun in which nothing was done for this log yet.

@@ -35,7 +35,8 @@ pub fn outcome<'a>(observation: &'a Observation, job: &Job) -> Option<&'a JobOut
 /// "Job orders-drill runs", or why it does not.
 pub fn in_words(observation: &Observation, job: &Job) -> String {
     let name = format!("Job {}-{}", observation.group.name, job.kind);
-    let refusal = observation.failing.iter().find(|it| it.work == Some(Work::StartJob(job.kind)));
+    let refusal =
+        observation.failing.iter().find(|failing| failing.work == Some(Work::StartJob(job.kind)));
     let wrong_secret = observation.backups.wrong_secrets.get(&job.store.secret);
     match facts(observation, job).map(|there| &there.state) {
         None => match refusal {
@@ -44,10 +45,8 @@ pub fn in_words(observation: &Observation, job: &Job) -> String {
         },
         Some(state) if state.is_running() => format!("{name} is running"),
         Some(JobState::Runs(why)) => {
-            format!(
-                "the pod of {name} is not running yet: {}",
-                wrong_secret.map_or_else(|| why.clone(), ToString::to_string)
-            )
+            let why = wrong_secret.map_or_else(|| why.clone(), ToString::to_string);
+            format!("the pod of {name} is not running yet: {why}")
         }
         Some(JobState::Ended(_)) => format!("{name} has ended"),
     }

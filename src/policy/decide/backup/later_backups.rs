@@ -41,14 +41,9 @@ pub fn ask(view: &View<'_>) -> StoreAnswer {
         Some(Err(why)) => return StoreAnswer::Unknown(format!("msdb cannot be read: {why}"), None),
         None => return StoreAnswer::Unknown("msdb has not been read yet".into(), None),
     };
-    let known = KnownBackups {
-        life: life(own.id.as_deref().unwrap_or_default()),
-        ends: own
-            .databases
-            .keys()
-            .map(|name| (name.clone(), remembered.get(name).copied()))
-            .collect(),
-    };
+    let ends = own.databases.keys().map(|name| (name.clone(), remembered.get(name).copied()));
+    let life = life(own.id.as_deref().unwrap_or_default());
+    let known = KnownBackups { life, ends: ends.collect() };
     let job = Job {
         kind: JobKind::Check,
         id: hash(&serde_json::json!([backup.store, known]).to_string()),
@@ -84,11 +79,10 @@ pub fn ask(view: &View<'_>) -> StoreAnswer {
             found.moment
         )),
         Some(JobOutcome::Failed(problem)) => {
-            let is_due = jobs::facts(observation, &job).is_some_and(|it| it.lasting >= RETRY_DELAY);
-            StoreAnswer::Unknown(
-                problem.message.cause().into(),
-                is_due.then_some(Step::DeleteJob(JobKind::Check)),
-            )
+            let is_due =
+                jobs::facts(observation, &job).is_some_and(|job| job.lasting >= RETRY_DELAY);
+            let delete = is_due.then_some(Step::DeleteJob(JobKind::Check));
+            StoreAnswer::Unknown(problem.message.cause().into(), delete)
         }
         None => StoreAnswer::Unknown(
             format!("{}, to read the store", jobs::in_words(observation, &job)),

@@ -70,11 +70,14 @@ impl Lines {
         let group = predecessor.filter(|_| role.name == GroupRole::Production)?;
         // A retired line is of an earlier stage of this name.
         let history = self.ancestry(Some(line));
-        let is_own = |it: &&Line| {
-            it.namespace() == line.namespace() || history.iter().any(|(name, _)| *name == it.name)
+        let is_own = |other: &&Line| {
+            other.namespace() == line.namespace()
+                || history.iter().any(|(name, _)| *name == other.name)
         };
-        let own = || self.0.values().filter(is_own).filter(|it| it.retired().is_none());
-        if own().any(|it| it.predecessor.as_ref().is_some_and(|it| it.group == *group)) {
+        let own = || self.0.values().filter(is_own).filter(|other| other.retired().is_none());
+        if own()
+            .any(|line| line.predecessor.as_ref().is_some_and(|earlier| earlier.group == *group))
+        {
             return None;
         }
         // A group that was restored since its switch has its role for a shorter time.
@@ -142,7 +145,7 @@ impl Lines {
         self.0.values().any(|line| line.written.is_some())
     }
 
-    /// The one that was written last first.
+    /// All lines, the most recently written first.
     pub fn newest(&self) -> Vec<&Line> {
         let mut all: Vec<_> = self.0.values().collect();
         all.sort_by_key(|line| Reverse(line.last_written().or(line.began())));
@@ -178,7 +181,7 @@ impl Lines {
         named: Option<&str>,
         is_standing: bool,
     ) -> Result<History, Message> {
-        // Who names a retired line, or writes it, knows that it stands still.
+        // A retired line is read to its end if the user names it, or if this group writes it.
         let whole = |line: Option<&Line>| {
             let mut history = self.ancestry(line);
             history.iter_mut().take(1).for_each(|(_, until)| *until = None);
@@ -199,10 +202,11 @@ impl Lines {
             ));
         };
         let mut later = self.newest();
-        later.retain(|it| it.namespace() == Some(&owner.namespace) && it.written.is_some());
-        later.retain(|it| {
-            it.parent().is_some_and(|parent| parent.line == name)
-                && it.began() > line.last_written()
+        later
+            .retain(|other| other.namespace() == Some(&owner.namespace) && other.written.is_some());
+        later.retain(|other| {
+            other.parent().is_some_and(|parent| parent.line == name)
+                && other.began() > line.last_written()
         });
         if is_standing && !later.is_empty() {
             return Err(Message::with_remedy(
@@ -321,8 +325,10 @@ pub fn written_beside<'a>(
 ) -> impl Iterator<Item = &'a Line> {
     let is_written =
         move |last| Some(last) > own.began() && now.duration_since(last) < INACTIVE_LINE_THRESHOLD;
-    all.iter().filter(move |it| {
-        it.name != own.name && !follows(own, it) && it.last_written().is_some_and(is_written)
+    all.iter().filter(move |other| {
+        other.name != own.name
+            && !follows(own, other)
+            && other.last_written().is_some_and(is_written)
     })
 }
 
@@ -347,13 +353,7 @@ pub fn is_ahead(
         age.as_secs_f64() > primary.uptime.as_secs_f64()
             && primary.forced.is_none_or(|forced| forced <= receipt.files.epoch)
     };
-    if chain
-        .last_log()
-        .into_iter()
-        .chain(chain.data().last())
-        .filter(counts)
-        .any(|it| it.files.epoch > primary.epoch)
-    {
+    if chain.newest().filter(counts).any(|receipt| receipt.files.epoch > primary.epoch) {
         return Some(true);
     }
     let Some(log) = chain.last_log().filter(counts) else { return Some(false) };

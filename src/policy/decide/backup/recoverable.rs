@@ -23,11 +23,8 @@ const MIN_MAJOR_VERSION_FOR_S3: u32 = 16;
 /// The databases that are backed up: all of the group. While the primary is silent, those that were
 /// reported on last.
 pub fn databases(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
-    let own = observation
-        .primary()
-        .into_iter()
-        .flat_map(|own| &own.databases)
-        .filter(|(_, facts)| facts.in_group);
+    let all = observation.primary().into_iter().flat_map(|own| &own.databases);
+    let own = all.filter(|(_, facts)| facts.in_group);
     let reported = observation.backups.reports.keys();
     let last = reported.filter(|name| {
         observation.primary().is_none() && observation.known_databases.contains(*name)
@@ -149,10 +146,8 @@ pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
         return Some((problem.cause.into(), about(name, &problem.message)));
     }
     let seconds = 2 * backup.policy.log_interval.as_secs();
-    Some((
-        Reason::Continuous,
-        format!("every database is restorable to within {seconds} s of now").into(),
-    ))
+    let message = format!("every database is restorable to within {seconds} s of now");
+    Some((Reason::Continuous, message.into()))
 }
 
 fn without_reports(observation: &Observation) -> Option<(Reason, Message)> {
@@ -167,18 +162,14 @@ fn without_reports(observation: &Observation) -> Option<(Reason, Message)> {
             let message = "the backup pod has not reported since the pause";
             return facts.was_paused.then(|| (Reason::BackupPaused, message.into()));
         };
-        return Some((
-            Reason::FirstBackup,
-            format!("{new} has no backup in this bucket yet").into(),
-        ));
+        let message = format!("{new} has no backup in this bucket yet");
+        return Some((Reason::FirstBackup, message.into()));
     }
     let is_reported =
         |name| facts.reports.get(name).is_some_and(|row| fresh(observation, row).is_some());
     if databases(observation).next().is_some() && databases(observation).all(is_reported) {
-        return Some((
-            Reason::BackupPaused,
-            "commits from before the pause are not backed up yet".into(),
-        ));
+        let message = "commits from before the pause are not backed up yet";
+        return Some((Reason::BackupPaused, message.into()));
     }
     let group = &observation.group.name;
     let namespace = &observation.group.namespace;
@@ -210,8 +201,8 @@ pub fn inventory<'a>(
 fn shared_path(reports: &BTreeMap<&DatabaseName, &Coverage>) -> Option<Message> {
     let (own, Inventory { at, lines, .. }) = inventory(reports)?;
     let others = written_beside(lines.iter().find(|line| line.name == *own)?, lines, *at);
-    let others = others.map(|it| {
-        format!("line {:.8} of namespace {:.63}", it.name, it.namespace().unwrap_or("unknown"))
+    let others = others.map(|line| {
+        format!("line {:.8} of namespace {:.63}", line.name, line.namespace().unwrap_or("unknown"))
     });
     Some(Message::with_remedy(
         format!(

@@ -144,25 +144,19 @@ pub fn review(observation: &Observation) -> Option<Step> {
     let request = taken.name.clone();
     if !taken.is_stored {
         let outcome = Some(JobOutcome::Done(taken.done.clone()));
-        return Some(Step::UpdateBackupStatus {
-            request,
-            outcome,
-            message: format!("its files are in {place} again"),
-        });
+        let message = format!("its files are in {place} again");
+        return Some(Step::UpdateBackupStatus { request, outcome, message });
     }
     let days = backup.policy.retention_days.max(taken.keep_days.unwrap_or_default());
-    let (cause, why) =
-        match inventory.at.duration_since(taken.done.moment).as_hours() / 24 >= i64::from(days) {
-            true => (BackupFault::BackupExpired, format!("it expired after {days} days").into()),
-            false => (
-                BackupFault::BackupVanished,
-                Message::with_remedy(
-                    "it has not expired",
-                    "find out what deleted them, and create a new Backup",
-                ),
-            ),
-        };
-    let message = why.prefixed(format!("files of Backup {request} are missing in {place}; "));
+    let age = inventory.at.duration_since(taken.done.moment);
+    let (cause, why, remedy) = if age.as_hours() / 24 >= i64::from(days) {
+        (BackupFault::BackupExpired, format!("it expired after {days} days"), None)
+    } else {
+        let remedy = "find out what deleted them, and create a new Backup";
+        (BackupFault::BackupVanished, "it has not expired".into(), Some(remedy))
+    };
+    let message =
+        Message::new(format!("files of Backup {request} are missing in {place}; {why}"), remedy);
     let outcome = Some(JobOutcome::Failed(Problem::new(cause, message.clone())));
     Some(Step::UpdateBackupStatus { request, outcome, message: message.to_string() })
 }

@@ -51,13 +51,8 @@ fn job(observation: &Observation) -> Option<Job> {
     let targets =
         if restore.on_all_replicas { json!(observation.group.replicas) } else { json!(primary) };
     let id = hash(&json!([store, restore, targets]).to_string());
-    Some(Job {
-        kind: JobKind::Restore,
-        id,
-        store: store.clone(),
-        task: PodTask::Restore(restore),
-        bytes: 0,
-    })
+    let task = PodTask::Restore(restore);
+    Some(Job { kind: JobKind::Restore, id, store: store.clone(), task, bytes: 0 })
 }
 
 /// The restore of a new group.
@@ -90,17 +85,12 @@ fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
         |record: &&TwinRecord| source.era.is_some_and(|era| (era % 2 == 1) != record.odd);
     let group = twin::record(observation)
         .filter(is_twins)
-        .map_or(&observation.group.name, |record| &record.twin);
+        .map_or(&observation.group.name, |record| &record.twin)
+        .clone();
     let databases = [(name.clone(), vec![source.clone()])].into();
     Some((
         store,
-        Restore {
-            group: group.clone(),
-            databases,
-            or_create: false,
-            link: None,
-            on_all_replicas: false,
-        },
+        Restore { group, databases, or_create: false, link: None, on_all_replicas: false },
     ))
 }
 
@@ -173,7 +163,7 @@ pub fn start_early(observation: &Observation) -> Option<Step> {
 fn import_step(observation: &Observation) -> Option<Step> {
     let is_over = |job: &Job| {
         jobs::outcome(observation, job).is_some()
-            && jobs::facts(observation, job).is_some_and(|it| it.lasting >= IMPORT_RETRY_DELAY)
+            && jobs::facts(observation, job).is_some_and(|job| job.lasting >= IMPORT_RETRY_DELAY)
     };
     let job = job(observation).filter(|job| job.kind == JobKind::Import && !is_over(job));
     jobs::step(observation, JobKind::Import, job)
@@ -188,11 +178,8 @@ fn restore_step(observation: &Observation) -> Option<Step> {
     if follows && copies::to_restore(observation).is_none() || !follows && is_unreported {
         return None;
     }
-    let pause = observation
-        .backups
-        .restore_failure
-        .as_ref()
-        .map_or(RESTORE_RETRY_DELAY, |failure| failure.took.max(RESTORE_RETRY_DELAY));
+    let failure = observation.backups.restore_failure.as_ref();
+    let pause = failure.map_or(Duration::ZERO, |failure| failure.took).max(RESTORE_RETRY_DELAY);
     let is_over = |job: &Job| {
         let is_old = jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
         is_old
@@ -216,8 +203,9 @@ fn awaits_certificates(observation: &Observation) -> bool {
 
 fn lacks_certificate(observation: &Observation, replica: &ReplicaName) -> bool {
     let facts = &observation.managed;
-    let fails = facts.instances.get(replica).is_some_and(|it| {
-        !it.errors.is_empty() || it.failed.values().any(|it| it.lasting.is_some())
+    let fails = facts.instances.get(replica).is_some_and(|instance| {
+        !instance.errors.is_empty()
+            || instance.failed.values().any(|failure| failure.lasting.is_some())
     });
     observation.group.managed.certificates.iter().any(|secret| {
         match facts.secrets.certificates.get(secret) {
@@ -243,7 +231,7 @@ fn reason_of(problem: &Problem) -> Reason {
 pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     let Some(job) = job(observation) else {
         let why = import::why_nothing(observation)?;
-        let missing = list(desired::managed(observation).filter(|it| awaits(observation, it)))?;
+        let missing = list(desired::managed(observation).filter(|name| awaits(observation, name)))?;
         return Some((Reason::RestoreFailed, why.prefixed(format!("{missing} would be empty: "))));
     };
     if job.kind == JobKind::Import {
@@ -285,13 +273,8 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     let all: Vec<_> = databases(&job).into_iter().map(progress).collect();
     let now = format!("restoring {}; {}", all.join(", "), jobs::in_words(observation, &job));
     let failed = failure.map(|failure| failure.problem.message.clone());
-    Some((
-        Reason::Restoring,
-        match failed {
-            Some(failed) => failed.prefixed(format!("{now}; the last attempt failed: ")),
-            None => now.into(),
-        },
-    ))
+    let message = failed.map(|why| why.prefixed(format!("{now}; the last attempt failed: ")));
+    Some((Reason::Restoring, message.unwrap_or_else(|| now.into())))
 }
 
 /// What the last Job has restored, as long as that Job is there.
@@ -319,23 +302,14 @@ pub fn why_nothing(observation: &Observation) -> Option<String> {
     let Some(from) = observation.restore_from() else {
         return import::why_nothing(observation).map(|why| why.to_string());
     };
-    let why = match observation.backups.jobs.get(&JobKind::Restore)?.as_ref().map(|job| &job.state)
-    {
-        Some(JobState::Ended(JobOutcome::NothingToRestore))
-            if observation.group.stage_of.is_some() =>
-        {
-            return Some(format!(
-                "{}/{} has no backups, as is usual before a switch",
-                from.store.place(),
-                from.group
-            ));
-        }
+    let job = observation.backups.jobs.get(&JobKind::Restore)?.as_ref();
+    let why = match job.map(|job| &job.state) {
         Some(JobState::Ended(JobOutcome::NothingToRestore)) => {
-            format!(
-                "the databases start empty because {}/{} has no backups",
-                from.store.place(),
-                from.group
-            )
+            let fact = format!("{}/{} has no backups", from.store.place(), from.group);
+            if observation.group.stage_of.is_some() {
+                return Some(format!("{fact}, as is usual before a switch"));
+            }
+            format!("the databases start empty because {fact}")
         }
         _ => "nothing was restored because the volumes already had the databases".into(),
     };

@@ -31,7 +31,7 @@ pub struct SetChain<'a> {
 pub struct SourceBackups<'a> {
     /// Those of the database that is imported, by their first LSN.
     own: Vec<&'a BackupSet>,
-    /// Those of another database, or of a copy that was restored elsewhere and went its own way.
+    /// Those of another database, or of a copy that was restored onto another recovery fork.
     pub foreign: Vec<&'a BackupSet>,
 }
 
@@ -39,17 +39,18 @@ pub struct SourceBackups<'a> {
 /// went on afterwards was not left, but copied.
 fn lineage<'a>(all: &[&'a BackupSet], fork: &'a str) -> BTreeSet<&'a str> {
     let was_left = |change: &&&BackupSet| {
-        !all.iter().any(|it| {
-            it.fork == change.first_fork
-                && (it.finished > change.finished
-                    || it.kind == BackupKind::Log && it.last > change.first)
+        !all.iter().any(|set| {
+            set.fork == change.first_fork
+                && (set.finished > change.finished
+                    || set.kind == BackupKind::Log && set.last > change.first)
         })
     };
     let changes: Vec<_> =
-        all.iter().filter(|it| it.first_fork != it.fork).filter(was_left).collect();
+        all.iter().filter(|set| set.first_fork != set.fork).filter(was_left).collect();
     let mut forks = BTreeSet::from([fork]);
-    while let Some(next) =
-        changes.iter().find(|it| forks.contains(&*it.first_fork) != forks.contains(&*it.fork))
+    while let Some(next) = changes
+        .iter()
+        .find(|change| forks.contains(&*change.first_fork) != forks.contains(&*change.fork))
     {
         forks.extend([&*next.first_fork, &*next.fork]);
     }
@@ -77,21 +78,21 @@ impl<'a> SourceBackups<'a> {
     /// The database is the one on the recovery `fork` of a copy that was begun. Without that, it is
     /// the one with the newest full backup.
     pub fn new(all: Vec<&'a BackupSet>, fork: Option<&str>) -> Self {
-        let begun = all.iter().find(|it| fork == Some(&it.fork) || fork == Some(&it.first_fork));
-        let begun = all.iter().find(|it| fork == Some(&it.fork)).or(begun);
-        let newest = all.iter().max_by_key(|it| (it.kind == BackupKind::Full, it.finished));
+        let begun = all.iter().find(|set| fork == Some(&set.fork) || fork == Some(&set.first_fork));
+        let begun = all.iter().find(|set| fork == Some(&set.fork)).or(begun);
+        let newest = all.iter().max_by_key(|set| (set.kind == BackupKind::Full, set.finished));
         let Some(chosen) = begun.or(newest).copied() else {
             return Self { own: vec![], foreign: vec![] };
         };
         let forks = lineage(&all, &chosen.fork);
         let (mut own, foreign): (Vec<&BackupSet>, _) =
-            all.iter().partition(|it| it.family == chosen.family && forks.contains(&*it.fork));
-        own.sort_by_key(|it| (it.first, Reverse(it.last)));
+            all.iter().partition(|set| set.family == chosen.family && forks.contains(&*set.fork));
+        own.sort_by_key(|set| (set.first, Reverse(set.last)));
         Self { own, foreign }
     }
 
     fn of_kind(&self, kind: BackupKind) -> impl Iterator<Item = &'a BackupSet> {
-        self.own.iter().copied().filter(move |it| it.kind == kind)
+        self.own.iter().copied().filter(move |set| set.kind == kind)
     }
 
     pub fn own(&self) -> &[&'a BackupSet] {
@@ -100,11 +101,11 @@ impl<'a> SourceBackups<'a> {
 
     /// Why it is in doubt which database is meant. One that the same server had before is not.
     pub fn ambiguity(&self) -> Option<Problem> {
-        let oldest = self.own.iter().min_by_key(|it| it.finished)?;
+        let oldest = self.own.iter().min_by_key(|set| set.finished)?;
         let other = self
             .foreign
             .iter()
-            .find(|it| it.server != oldest.server || it.finished >= oldest.finished)?;
+            .find(|set| set.server != oldest.server || set.finished >= oldest.finished)?;
         let fact = format!(
             "two databases are named {}: {} is from {}, and {} is of another one on {}",
             oldest.database,
@@ -119,14 +120,14 @@ impl<'a> SourceBackups<'a> {
 
     fn differential(&self, base: &str) -> Option<&'a BackupSet> {
         self.of_kind(BackupKind::Differential)
-            .filter(|it| it.has_all_stripes() && short(&it.base) == base)
-            .max_by_key(|it| it.last)
+            .filter(|set| set.has_all_stripes() && short(&set.base) == base)
+            .max_by_key(|set| set.last)
     }
 
     /// The backups for a new copy. A copy-only full backup may be the newest, and yet end before a
     /// differential one.
     pub fn for_new_copy(&self) -> Result<SetChain<'a>, Problem> {
-        let fulls = self.of_kind(BackupKind::Full).filter(|it| it.has_all_stripes());
+        let fulls = self.of_kind(BackupKind::Full).filter(|set| set.has_all_stripes());
         let newest = fulls
             .map(|full| (full, self.differential(&short(&full.id))))
             .max_by_key(|(full, differential)| (differential.unwrap_or(full).last, full.finished));
@@ -155,12 +156,12 @@ impl<'a> SourceBackups<'a> {
         expects_logs: bool,
     ) -> SetChain<'a> {
         let by_logs = self.with_logs(copy.clone(), vec![], refused);
-        let is_at_full = self.of_kind(BackupKind::Full).any(|it| it.last == copy.lsn);
+        let is_at_full = self.of_kind(BackupKind::Full).any(|set| set.last == copy.lsn);
         let reached = if is_at_full { copy.lsn } else { by_logs.end.lsn };
         let waits_for_log = expects_logs
             && !is_at_full
-            && self.of_kind(BackupKind::Log).map(|it| it.last).max() == Some(reached);
-        match self.differential(&copy.base).filter(|it| !refused.contains(&*it.id)) {
+            && self.of_kind(BackupKind::Log).map(|set| set.last).max() == Some(reached);
+        match self.differential(&copy.base).filter(|set| !refused.contains(&*set.id)) {
             Some(it) if it.last > reached && !it.is_damaged && !waits_for_log => {
                 self.with_logs(copy.clone(), vec![it], refused)
             }
@@ -192,7 +193,7 @@ impl<'a> SourceBackups<'a> {
 
     /// Why later log backups do not follow the end of a chain. `None`: there are none.
     pub fn gap(&self, end: &RedoPoint) -> Option<Problem> {
-        let next = self.of_kind(BackupKind::Log).find(|it| it.last > end.lsn)?;
+        let next = self.of_kind(BackupKind::Log).find(|set| set.last > end.lsn)?;
         if next.first <= end.lsn
             && let Some(defect) = defect(next)
         {
@@ -210,7 +211,7 @@ impl<'a> SourceBackups<'a> {
 
     /// A backup that has more than a copy at this point.
     pub fn beyond(&self, end: &RedoPoint) -> Option<&'a BackupSet> {
-        self.own.iter().copied().find(|it| it.last > end.lsn)
+        self.own.iter().copied().find(|set| set.last > end.lsn)
     }
 
     /// Why a data backup that is [`Self::beyond`] a copy cannot be restored.
@@ -223,13 +224,13 @@ impl<'a> SourceBackups<'a> {
     }
 
     pub fn is_source_of(&self, copy: &RedoPoint) -> bool {
-        self.own.iter().any(|it| it.fork == copy.fork || it.first_fork == copy.fork)
+        self.own.iter().any(|set| set.fork == copy.fork || set.first_fork == copy.fork)
     }
 
-    /// The problem of a copy whose backups are gone. A namesake never takes its place.
+    /// The problem of a copy whose backups are gone. No other database of that name replaces it.
     pub fn why_not_source(&self) -> Problem {
-        let other = self.own.last().map(|it| {
-            format!(", and {} is of another {}, on {}", it.title(), it.database, it.server)
+        let other = self.own.last().map(|set| {
+            format!(", and {} is of another {}, on {}", set.title(), set.database, set.server)
         });
         let fact =
             format!("no backup of the restored database is left{}", other.unwrap_or_default());
@@ -241,18 +242,22 @@ impl<'a> SourceBackups<'a> {
     /// The newest backup of which a copy has everything. That may be an empty log backup, which
     /// was never restored.
     pub fn last_in(&self, copy: &RedoPoint) -> Option<&'a BackupSet> {
-        let had = self.own.iter().copied().filter(|it| it.last <= copy.lsn);
-        had.max_by_key(|it| (it.last, it.finished, !it.is_tail && it.first == it.last, it.is_tail))
+        let had = self.own.iter().copied().filter(|set| set.last <= copy.lsn);
+        had.max_by_key(|set| {
+            (set.last, set.finished, !set.is_tail && set.first == set.last, set.is_tail)
+        })
     }
 
     /// The tail-log backup that proves that a copy has every commit of its source. Any later backup
     /// shows that the source was opened again.
     pub fn tail(&self, copy: &RedoPoint) -> Option<&'a BackupSet> {
-        let tail = self.last_in(copy).filter(|it| {
-            it.is_tail && !it.is_damaged && it.last == copy.lsn && it.fork == copy.fork
+        let tail = self.last_in(copy).filter(|set| {
+            set.is_tail && !set.is_damaged && set.last == copy.lsn && set.fork == copy.fork
         })?;
-        let is_reopened =
-            self.foreign.iter().any(|it| it.family == tail.family && it.finished >= tail.finished);
+        let is_reopened = self
+            .foreign
+            .iter()
+            .any(|set| set.family == tail.family && set.finished >= tail.finished);
         (!is_reopened && self.beyond(copy).is_none()).then_some(tail)
     }
 }

@@ -15,12 +15,11 @@ pub const UNFINISHED: &str = "quorate_import";
 /// Each instance checks for itself that the command has ended, and that it made the database.
 pub fn steps(observation: &Observation) -> Vec<Step> {
     let is_listed =
-        |name: &DatabaseName| desired::databases(observation).iter().any(|it| it.0 == name);
+        |name: &DatabaseName| desired::databases(observation).iter().any(|listed| listed.0 == name);
     let holders = observation.members().filter(|(_, facts, _)| {
-        facts
-            .databases
-            .iter()
-            .any(|(name, it)| name.as_str() == UNFINISHED && !it.in_group && !is_listed(name))
+        facts.databases.iter().any(|(name, database)| {
+            name.as_str() == UNFINISHED && !database.in_group && !is_listed(name)
+        })
     });
     holders.map(|(name, ..)| Step::DropUnfinishedImport { replica: name.clone() }).collect()
 }

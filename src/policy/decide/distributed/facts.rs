@@ -361,6 +361,14 @@ impl LinkProbe {
         self.group.iter().flat_map(|group| &group.members)
     }
 
+    /// The replicas with data in this instance's own group, except `primary`.
+    pub fn secondaries(
+        &self,
+        primary: &ReplicaName,
+    ) -> impl Iterator<Item = (&ReplicaName, &LinkedReplica)> {
+        self.members().filter(move |(name, member)| *name != primary && member.mode.holds_data())
+    }
+
     /// Whether a replica of another group may connect with this certificate.
     pub fn trusts(&self, site: &str, replica: &ReplicaName, certificate: &str) -> bool {
         let known = self.trusted.get(&trust_of(site, replica));
@@ -371,8 +379,10 @@ impl LinkProbe {
 
     /// The running seeding that sends this database from here, the latest one if there are several.
     pub fn sent(&self, database: &DatabaseName) -> Option<&Seeding> {
-        self.seedings.iter().rfind(|it| {
-            it.source && it.database.as_ref() == Some(database) && it.state == "SEEDING"
+        self.seedings.iter().rfind(|seeding| {
+            seeding.source
+                && seeding.database.as_ref() == Some(database)
+                && seeding.state == "SEEDING"
         })
     }
 
@@ -396,8 +406,8 @@ impl LinkProbe {
         let facts = self.databases.get(database);
         Position {
             database: database.clone(),
-            fork: facts.and_then(|it| it.fork.clone()),
-            lsn: facts.and_then(|it| it.end),
+            fork: facts.and_then(|facts| facts.fork.clone()),
+            lsn: facts.and_then(|facts| facts.end),
         }
     }
 

@@ -16,7 +16,7 @@ impl LinkProbe {
         &'a self,
         link: &'a GroupName,
     ) -> impl DoubleEndedIterator<Item = &'a Seeding> {
-        self.seedings.iter().filter(move |it| it.group.as_ref() == Some(link))
+        self.seedings.iter().filter(move |seeding| seeding.group.as_ref() == Some(link))
     }
 
     /// The last seeding of a database that the following side still lacks, if it has failed. One that
@@ -26,9 +26,10 @@ impl LinkProbe {
         link: &'a GroupName,
     ) -> Option<(&'a DatabaseName, &'a Seeding)> {
         let remote = &self.links.get(link)?.databases;
-        self.seedings_over(link).filter(|it| it.state == "FAILED").find_map(|failed| {
+        self.seedings_over(link).filter(|seeding| seeding.state == "FAILED").find_map(|failed| {
             let name = failed.database.as_ref()?;
-            let last = self.seedings_over(link).rfind(|it| it.database == failed.database)?;
+            let last =
+                self.seedings_over(link).rfind(|seeding| seeding.database == failed.database)?;
             let is_lacking = last.source && !remote.get(name).is_some_and(CopyFacts::follows);
             (is_lacking && last.state == "FAILED" && !last.found_copy).then_some((name, last))
         })
@@ -47,40 +48,47 @@ impl LinkProbe {
         database: &DatabaseName,
         to: &GroupName,
     ) -> Option<Message> {
-        let last = self.seedings_over(link).rfind(|it| !it.source)?;
+        let last = self.seedings_over(link).rfind(|seeding| !seeding.source)?;
         (last.state == "FAILED" && !last.found_copy).then(|| failure_in_words(database, to, last))
     }
 
     /// The step that repeats a failed seeding, once that is due. It would end the others.
     pub fn seed_again(&self, link: &GroupName, to: &GroupName) -> Option<LinkStep> {
         let (_, failed) = self.failed_seeding(link)?;
-        let of_database = self.seedings_over(link).filter(|it| it.database == failed.database);
-        let failures = of_database.filter(|it| it.state == "FAILED").count().min(10) as u32;
+        let of_database =
+            self.seedings_over(link).filter(|seeding| seeding.database == failed.database);
+        let failures =
+            of_database.filter(|seeding| seeding.state == "FAILED").count().min(10) as u32;
         let pause = MAX_SEEDING_RETRY_DELAY.min(FIRST_SEEDING_RETRY_DELAY * (1 << failures) / 2);
         let late = failed.age?.checked_sub(pause)?;
         let is_due = late.as_secs() % pause.as_secs() < SEEDING_RETRY_WINDOW.as_secs();
         let is_connected = self.links.get(link)?.members.get(to)?.connected == Some(true);
         let is_latest = |seeding: &&Seeding| {
-            let last = self.seedings_over(link).rfind(|it| it.database == seeding.database);
+            let last = self.seedings_over(link).rfind(|other| other.database == seeding.database);
             last.is_some_and(|last| std::ptr::eq(last, *seeding))
         };
-        let others_run = self.seedings_over(link).filter(is_latest).any(|it| it.age.is_none());
+        let others_run =
+            self.seedings_over(link).filter(is_latest).any(|seeding| seeding.age.is_none());
         (is_due && is_connected && !others_run)
             .then(|| LinkStep::SeedAgain { link: link.clone(), to: to.clone() })
     }
 
     /// Bytes a second at which this instance has sent its largest database over a link.
     pub fn seeding_rate(&self, link: &GroupName) -> Option<i64> {
-        let sent = self.seedings_over(link).filter(|it| it.source && it.state == "COMPLETED");
-        let size = |it: &Seeding| it.total.or(self.databases.get(it.database.as_ref()?)?.bytes);
-        let (bytes, took) = sent.filter_map(|it| size(it).zip(it.took)).max()?;
+        let sent = self
+            .seedings_over(link)
+            .filter(|seeding| seeding.source && seeding.state == "COMPLETED");
+        let size = |seeding: &Seeding| {
+            seeding.total.or(self.databases.get(seeding.database.as_ref()?)?.bytes)
+        };
+        let (bytes, took) = sent.filter_map(|seeding| size(seeding).zip(seeding.took)).max()?;
         Some(bytes.saturating_mul(1_000) / took.max(1))
     }
 
     /// The size of the data files in the instance's group.
     pub fn data_bytes(&self) -> i64 {
-        let in_group = self.databases.values().filter(|it| it.group.is_some());
-        in_group.filter_map(|it| it.bytes).fold(0, i64::saturating_add)
+        let in_group = self.databases.values().filter(|database| database.group.is_some());
+        in_group.filter_map(|database| database.bytes).fold(0, i64::saturating_add)
     }
 
     /// Says that an empty instance has no room for so much data.

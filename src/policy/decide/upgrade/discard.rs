@@ -47,10 +47,8 @@ pub fn hint(observation: &UpgradeObservation) -> String {
                 .into()
         }
         (true, true, None) => {
-            format!(
-                "; cannot roll back while AvailabilityGroup {}",
-                observation.production.why_missing()
-            )
+            let missing = observation.production.why_missing();
+            format!("; cannot roll back while AvailabilityGroup {missing}")
         }
         (true, true, _) if !is_led_here(observation) => {
             "; to roll back, first make both groups in this cluster the leaders".into()
@@ -64,15 +62,10 @@ pub fn begin(view: &UpgradeView<'_>) -> Plan {
     let production = view.production;
     let endpoint = view.observation.production.endpoint.as_ref();
     let ours = &view.observation.desired.uid;
-    let other = view.stage.upgrade.as_ref().filter(|upgrade| upgrade.uid != *ours);
     let stays = |reason, why: String| view.wait(reason, format!("users stay on the stage: {why}"));
-    if let Some(other) = other {
-        let group = &view.stage.name;
-        let name = &other.name;
-        return stays(
-            Reason::GroupBusy,
-            format!("{group} is part of RollingUpgrade {name}; roll that back first"),
-        );
+    if let Some(other) = view.stage.other_claim(ours) {
+        let why = format!("{} is part of RollingUpgrade {}", view.stage.name, other.name);
+        return stays(Reason::GroupBusy, format!("{why}; roll that back first"));
     }
     if let Some(successor) = &view.observation.successor {
         let message = format!(
@@ -85,18 +78,14 @@ pub fn begin(view: &UpgradeView<'_>) -> Plan {
         return stays(Reason::Retired, why);
     }
     if production.primary().is_none() {
-        return stays(
-            Reason::Unreachable,
-            format!("the primary of {} is unreachable", production.name),
-        );
+        let why = format!("the primary of {} is unreachable", production.name);
+        return stays(Reason::Unreachable, why);
     }
     if let Some(endpoint) = endpoint.filter(|endpoint| endpoint.ready == 0) {
         let why =
             format!("no pod of Service {} is ready; deploy the old version again", endpoint.name);
-        return stays(
-            Reason::EndpointsMissing,
-            super::traffic::unselected_of([endpoint]).unwrap_or(why),
-        );
+        let why = super::traffic::unselected_of([endpoint]).unwrap_or(why);
+        return stays(Reason::EndpointsMissing, why);
     }
     let message = format!(
         "spec.abort and spec.discardStageWrites are true: users lose all writes on {} since the \

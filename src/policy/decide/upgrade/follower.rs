@@ -19,7 +19,7 @@ use crate::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Whether this object follows, or has to take note that it does so no longer.
+/// Whether this RollingUpgrade follows the other region's, or has to record that it has stopped.
 pub fn applies(observation: &UpgradeObservation) -> bool {
     let follows = observation.production.found.as_ref().filter(|group| !group.leads());
     match &observation.record {
@@ -74,7 +74,7 @@ fn resumes(observation: &UpgradeObservation, record: &Record) -> Vec<Action> {
     stage.filter(|_| is_unwritten).map(links::resumes).unwrap_or_default()
 }
 
-/// The record that says where things stand.
+/// The record that matches the observation.
 fn next(observation: &UpgradeObservation) -> Record {
     let inputs = preflight::inputs(observation);
     let first = || Record {
@@ -169,11 +169,8 @@ fn has(observation: &UpgradeObservation, record: &Record, mark: Mark) -> bool {
 /// Whether production's copies have no client's commit after the barrier. They have if the leader
 /// went back and took writes.
 fn ends_with_barrier(observation: &UpgradeObservation, record: &Record) -> bool {
-    let reported = record
-        .cutover
-        .leader()
-        .filter(|_| record.failure.is_none())
-        .map(|leader| &leader.last_commits);
+    let leader = record.cutover.leader().filter(|_| record.failure.is_none());
+    let reported = leader.map(|leader| &leader.last_commits);
     observation.production.primary().zip(reported).is_some_and(|(facts, reported)| {
         // The reported commit may be one of SQL Server's own, which came after the barrier and has
         // not arrived.
@@ -226,7 +223,8 @@ fn claims(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
             Slot::Stage => ![UpgradeStep::Preflight, UpgradeStep::Succeeded].contains(&next.step),
         };
         // The stage keeps the claim until it has recorded the switch.
-        let is_new = observation.record.as_ref().is_none_or(|it| it.step != UpgradeStep::Succeeded);
+        let is_new =
+            observation.record.as_ref().is_none_or(|record| record.step != UpgradeStep::Succeeded);
         let is_unrecorded = slot == Slot::Stage
             && next.cutover.has_switched()
             && matches!(group.role, Some(GroupRole::Stage | GroupRole::Retired))
@@ -236,9 +234,11 @@ fn claims(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
         // The stage of this object's own attempt takes no writes now that production leads
         // elsewhere.
         let mut closed =
-            ours.filter(|it| it.stage_fence.is_some() && group.leads() && !switched).cloned();
-        for fence in
-            closed.iter_mut().filter(|it| it.lent.is_none()).flat_map(|it| &mut it.stage_fence)
+            ours.filter(|claim| claim.stage_fence.is_some() && group.leads() && !switched).cloned();
+        for fence in closed
+            .iter_mut()
+            .filter(|claim| claim.lent.is_none())
+            .flat_map(|claim| &mut claim.stage_fence)
         {
             fence.state = StageState::ReadOnly;
             fence.until = 0;
@@ -252,10 +252,8 @@ fn claims(observation: &UpgradeObservation, next: &Record) -> Vec<Action> {
 
 /// Why the leader should not begin an attempt, or not make production read-only.
 fn problem(observation: &UpgradeObservation, record: &Record) -> Option<String> {
-    let problems: Vec<_> = preflight::busy(observation)
-        .into_iter()
-        .chain(preflight::local_problems(observation))
-        .collect();
+    let mut problems = Vec::from_iter(preflight::busy(observation));
+    problems.extend(preflight::local_problems(observation));
     if !problems.is_empty() {
         return Some(problems.join("; "));
     }
@@ -267,7 +265,8 @@ fn problem(observation: &UpgradeObservation, record: &Record) -> Option<String> 
         ));
     }
     let production = observation.production.found.as_ref().filter(|_| record.is_preparing());
-    let differences = production.map(|it| differences::of_fields(observation, it, stage));
+    let differences =
+        production.map(|production| differences::of_fields(observation, production, stage));
     if let Some(differences) = differences.filter(|all| !all.is_empty()) {
         return Some(differences.join("; "));
     }
@@ -287,12 +286,8 @@ pub fn behind(record: &Record, group: &Participant) -> Option<String> {
         !facts.copy(name).is_some_and(|copy| copy.follows())
             || link::late_secondary(forwarder, facts, name).is_some()
     };
-    record
-        .inputs
-        .databases
-        .iter()
-        .find(is_late)
-        .map(|name| format!("copying {name} to {}", group.name))
+    let name = record.inputs.databases.iter().find(is_late)?;
+    Some(format!("copying {name} to {}", group.name))
 }
 
 /// The marks of the leader's attempt that have arrived.
@@ -346,15 +341,12 @@ fn report(observation: &UpgradeObservation, record: &Record) -> (Reason, String)
     if let Some(problem) = problem.clone().filter(|_| record.step == UpgradeStep::Preflight) {
         return (preflight::reason(observation), problem);
     }
-    let besides = problem
-        .filter(|_| record.is_preparing())
-        .map(|it| format!("; here: {it}"))
-        .unwrap_or_default();
-    let failure = record
-        .failure
-        .as_ref()
-        .map(|it| format!(" ({}: {})", it.reason, it.message))
-        .unwrap_or_default();
+    let problem = problem.filter(|_| record.is_preparing());
+    let besides = problem.map(|problem| format!("; here: {problem}")).unwrap_or_default();
+    let failure = match &record.failure {
+        Some(Failure { reason, message, .. }) => format!(" ({reason}: {message})"),
+        None => String::new(),
+    };
     match &observation.heard {
         Some(Progress::Leads(_, reason)) => {
             let what = format!(
@@ -363,10 +355,8 @@ fn report(observation: &UpgradeObservation, record: &Record) -> (Reason, String)
             );
             let is_final =
                 matches!(reason, Reason::Rehearsed | Reason::RolledBack | Reason::Switched);
-            (
-                if is_final { *reason } else { Reason::Following },
-                format!("{what}; approve or abort there{besides}"),
-            )
+            let reason = if is_final { *reason } else { Reason::Following };
+            (reason, format!("{what}; approve or abort there{besides}"))
         }
         _ => (
             Reason::Following,

@@ -12,7 +12,7 @@ use super::{
     view::{MIN_STABLE_RECONCILES, UpgradeView, at, write_mark},
 };
 use crate::{
-    decide::{diagnose::list, distributed::ClientSession},
+    decide::diagnose::list,
     model::{DatabaseName, FenceState, ReplicaName, stage_fence::StageState},
 };
 
@@ -64,31 +64,24 @@ fn drain(view: &UpgradeView<'_>) -> Plan {
         );
         return view.wait(Reason::Fencing, message);
     }
-    let foreign = foreign(view, view.production);
+    let mut foreign = foreign(view, view.production);
     if foreign.is_empty() {
-        return if view.observation.quiesced_passes >= MIN_STABLE_RECONCILES {
-            view.next(
-                UpgradeStep::Synchronizing,
-                Reason::Synchronizing,
-                "no writer sessions remain",
-            )
-            .wave(twins::marks(view, view.production, Mark::Barrier))
-        } else {
-            view.wait(Reason::Fencing, format!("no writers on {primary}; rechecking"))
-        };
+        if view.observation.quiesced_passes < MIN_STABLE_RECONCILES {
+            return view.wait(Reason::Fencing, format!("no writers on {primary}; rechecking"));
+        }
+        let message = "no writer sessions remain";
+        let plan = view.next(UpgradeStep::Synchronizing, Reason::Synchronizing, message);
+        return plan.wave(twins::marks(view, view.production, Mark::Barrier));
     }
     let drained = u128::from(view.observation.at.abs_diff(view.record.since))
         >= view.observation.desired.drain.as_millis();
     let open = foreign.values().filter(|session| session.transactions > 0).count();
-    // An idle session is ended at once, since it could begin to write at any moment. Only open
-    // transactions get time to end.
-    let goes =
-        |session: &ClientSession| !session.rolling_back && (drained || session.transactions == 0);
-    let kill =
-        kill(at(view.production, primary), foreign.iter().filter(|(_, session)| goes(session)));
     let message =
         format!("{} sessions are left on {primary}, {open} with open transactions", foreign.len());
-    view.wait(Reason::Fencing, message).wave(kill)
+    // An idle session is ended at once, since it could begin to write at any moment. Only open
+    // transactions get time to end.
+    foreign.retain(|_, session| !session.rolling_back && (drained || session.transactions == 0));
+    view.wait(Reason::Fencing, message).wave(kill(at(view.production, primary), foreign))
 }
 
 /// Writes the barrier into every database, and waits until the stage has it.
@@ -111,7 +104,7 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         return view.wait(Reason::Synchronizing, waits);
     }
     if let Some(waits) = stage_fence::lacks(view, StageState::Closed) {
-        return view.wait(Reason::Synchronizing, waits.to_string());
+        return view.wait(Reason::Synchronizing, waits);
     }
     let cutover = Cutover::Terminated(window, Barrier { last_commits, superseded: false });
     let record = Record {
@@ -119,12 +112,8 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         stage: Some(StageAccess::default()),
         ..view.record_in(UpgradeStep::Terminating)
     };
-    Plan::write(
-        record,
-        Reason::Terminating,
-        "the stage is in sync, with the barrier in every database",
-    )
-    .wave(drops(view.production, &view.link()))
+    let message = "the stage is in sync, with the barrier in every database";
+    Plan::write(record, Reason::Terminating, message).wave(drops(view.production, &view.link()))
 }
 
 /// Opens the stage's databases, and checks that they show the barrier. Every pass concludes from the

@@ -34,12 +34,10 @@ pub fn reconnect(observation: &UpgradeObservation) -> Option<Reconnect> {
         return None;
     }
     let write = |traffic_move| {
-        vec![Action::Record(Box::new(Record {
-            traffic_move: Some(traffic_move),
-            ..record.clone()
-        }))]
+        let record = Record { traffic_move: Some(traffic_move), ..record.clone() };
+        vec![Action::Record(Box::new(record))]
     };
-    let Some(traffic_move) = record.traffic_move.filter(|it| it.from == from) else {
+    let Some(traffic_move) = record.traffic_move.filter(|moved| moved.from == from) else {
         let traffic_move = TrafficMove { from, at: observation.at, has_restarted_pods: false };
         let waves = vec![write(traffic_move)];
         return Some(Reconnect { waves, kills: vec![], recheck: Duration::ZERO });
@@ -81,9 +79,8 @@ fn end_sessions(group: &Participant, elapsed: i64) -> impl Iterator<Item = Actio
             && (elapsed <= ROUTE_PROPAGATION_MS || age >= Some(elapsed - ROUTE_PROPAGATION_MS))
     };
     group.answering().filter_map(move |(name, facts)| {
-        let old = facts.sessions.iter().filter(|(_, it)| is_client(it) && is_old(it));
-        let old: BTreeMap<_, _> = old.map(|(id, session)| (*id, session)).collect();
-        sessions::kill(at(group, name), old.iter())
+        let old = sessions::matching(facts, |session| is_client(session) && is_old(session));
+        sessions::kill(at(group, name), old)
     })
 }
 

@@ -49,7 +49,7 @@ fn comparisons<'a>(view: &UpgradeView<'a>) -> Vec<Comparison<'a>> {
             with_rights: true,
         };
         let has_databases =
-            view.record.inputs.databases.iter().all(|it| facts.databases.contains_key(it));
+            view.record.inputs.databases.iter().all(|name| facts.databases.contains_key(name));
         let specs = [&view.production.objects.spec, &group.objects.spec];
         let jobs =
             job::for_stage(specs, production, here, view.record.step == UpgradeStep::Switching)
@@ -61,15 +61,13 @@ fn comparisons<'a>(view: &UpgradeView<'a>) -> Vec<Comparison<'a>> {
 
 /// The next statements for the stage.
 pub fn steps(view: &UpgradeView<'_>) -> Vec<Action> {
-    comparisons(view)
-        .iter()
-        .flat_map(|it| {
-            it.steps()
-                .into_iter()
-                .take(MAX_CHANGES_PER_RECONCILE)
-                .map(|step| Action::Sql(it.at.clone(), LinkStep::Managed(step)))
-        })
-        .collect()
+    let mut steps = Vec::new();
+    for comparison in comparisons(view) {
+        for change in comparison.steps().into_iter().take(MAX_CHANGES_PER_RECONCILE) {
+            steps.push(Action::Sql(comparison.at.clone(), LinkStep::Managed(change)));
+        }
+    }
+    steps
 }
 
 /// Says why the stage is not known to let in whom production does.
@@ -112,7 +110,9 @@ pub fn remarks(view: &UpgradeView<'_>) -> String {
 impl Comparison<'_> {
     /// Jobs come last, because they have owners and run in databases.
     fn steps(&self) -> Vec<ObjectChange> {
-        Some(self.logins.changes()).filter(|it| !it.is_empty()).unwrap_or_else(|| self.jobs.clone())
+        Some(self.logins.changes())
+            .filter(|changes| !changes.is_empty())
+            .unwrap_or_else(|| self.jobs.clone())
     }
 
     /// A difference that no statement of the operator ends, with its remedy.
@@ -130,14 +130,12 @@ impl Comparison<'_> {
             production.others.keys().chain(here.others.keys().filter(|name| !production.has(name)));
         let logins = others.filter(|name| enabled(here, *name) != enabled(production, *name));
         let permissions = here.permissions.symmetric_difference(&production.permissions);
-        let permissions = permissions.filter(|it| {
-            matches!(it.on, Securable::Other(_)) && self.logins.is_shared(&it.grantee)
+        let permissions = permissions.filter(|permission| {
+            matches!(permission.on, Securable::Other(_))
+                && self.logins.is_shared(&permission.grantee)
         });
-        let what = list(
-            logins
-                .map(|name| format!("login {name}"))
-                .chain(permissions.map(Permission::to_string)),
-        )?;
+        let logins = logins.map(|name| format!("login {name}"));
+        let what = list(logins.chain(permissions.map(Permission::to_string)))?;
         Some(format!(
             "{replica} differs from production's primary in what Quorate cannot copy: {what}; \
              match that on every replica of {group}"

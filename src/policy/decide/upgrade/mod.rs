@@ -96,12 +96,9 @@ pub fn decide(observation: &UpgradeObservation) -> Plan {
     if plan.recheck == view::NEW_STEP_POLL_INTERVAL && !plan.is_empty() {
         plan.recheck = Duration::ZERO;
     }
-    let silent = observation
-        .groups()
-        .filter(|group| !group.silence.is_empty())
-        .flat_map(Participant::silent);
+    let with_silence = observation.groups().filter(|group| !group.silence.is_empty());
     if plan.reason == Reason::Unreachable
-        && let Some(silent) = list(silent)
+        && let Some(silent) = list(with_silence.flat_map(Participant::silent))
     {
         plan.message = plan.message.map_cause(|cause| format!("{cause}; no answer from {silent}"));
     }
@@ -114,10 +111,8 @@ pub fn progress_to_send(observation: &UpgradeObservation, plan: &Plan) -> Option
     if follower::applies(observation) {
         return follower::progress_to_send(observation).map(Progress::Follows);
     }
-    Some(Progress::Leads(
-        observation.own_record().map(Record::leading).unwrap_or_default(),
-        plan.reason,
-    ))
+    let leading = observation.own_record().map(Record::leading).unwrap_or_default();
+    Some(Progress::Leads(leading, plan.reason))
 }
 
 fn plan(observation: &UpgradeObservation) -> Plan {
@@ -150,11 +145,8 @@ fn plan(observation: &UpgradeObservation) -> Plan {
     let goes_back = record.step == UpgradeStep::RollingBack
         || record.step.is_read_only()
         || observation.desired.abort;
-    let [no_production, no_stage] = observation
-        .desired
-        .slots
-        .clone()
-        .map(|(name, _)| Participant::absent(name, observation.desired.namespace.clone()));
+    let absent = |(name, _)| Participant::absent(name, observation.desired.namespace.clone());
+    let [no_production, no_stage] = observation.desired.slots.clone().map(absent);
     let stage = observation.stage.found.as_ref().or(goes_back.then_some(&no_stage));
     // After the switch, users need production no more: its group may be deleted at any time.
     let is_needless = matches!(record.step, UpgradeStep::Soaking | UpgradeStep::Retiring);
@@ -292,10 +284,8 @@ fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
             };
             let view =
                 UpgradeView::of(observation).filter(|view| view.stage.uid == record.inputs.stage);
-            let kept = view
-                .and_then(|view| stage_writes::in_words(&view))
-                .map(|it| it + "; ")
-                .unwrap_or_default();
+            let kept = view.as_ref().and_then(stage_writes::in_words);
+            let kept = kept.map(|kept| kept + "; ").unwrap_or_default();
             format!("{} in {}: {}; {kept}{next}", failure.reason, failure.step, failure.message)
         }
         None if let Some(successor) = &observation.successor => {
@@ -326,30 +316,22 @@ fn forgets(observation: &UpgradeObservation) -> Vec<Action> {
     else {
         return vec![];
     };
-    let is_ours = |group: &Participant| {
-        group.upgrade.as_ref().is_none_or(|upgrade| upgrade.uid == observation.desired.uid)
-    };
+    let is_ours = |group: &Participant| group.other_claim(&observation.desired.uid).is_none();
     let is_linked = |here: &Participant, there: &Participant| {
         let mut links = here.facts.values().flat_map(|facts| facts.links.values());
         links.any(|link| link.members.contains_key(&there.name))
     };
-    if !is_ours(production)
-        || !is_ours(stage)
-        || is_linked(production, stage)
-        || is_linked(stage, production)
-    {
+    let pairs = [(production, stage), (stage, production)];
+    if pairs.iter().any(|(here, there)| !is_ours(here) || is_linked(here, there)) {
         return vec![];
     }
     let mut steps = Vec::new();
-    for (here, there) in [(production, stage), (stage, production)] {
+    for (here, there) in pairs {
         for (name, facts) in &here.facts {
             for partner in there.replicas.keys() {
                 if facts.trusted.contains_key(&trust_of(&there.namespace, partner)) {
-                    steps.push(sql(
-                        here,
-                        name,
-                        LinkStep::ForgetPartner { partner: at(there, partner).into() },
-                    ));
+                    let partner = at(there, partner).into();
+                    steps.push(sql(here, name, LinkStep::ForgetPartner { partner }));
                 }
             }
         }

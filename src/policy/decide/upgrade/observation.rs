@@ -353,14 +353,8 @@ impl UpgradeObservation {
     /// yet.
     pub fn unprotected(&self) -> Option<String> {
         [&self.stage, &self.production].into_iter().find_map(|slot| {
-            let why = slot
-                .found
-                .as_ref()
-                .filter(|group| group.leads())?
-                .recoverable
-                .as_ref()?
-                .as_ref()
-                .err()?;
+            let group = slot.found.as_ref().filter(|group| group.leads())?;
+            let why = group.recoverable.as_ref()?.as_ref().err()?;
             Some(format!("{} is not recoverable yet: {why}", slot.group))
         })
     }
@@ -471,9 +465,7 @@ impl Participant {
         let Some((primary, facts)) = self.primary() else {
             return Some(format!("{} has no primary", self.name));
         };
-        let mut others =
-            facts.members().filter(|(name, it)| *name != primary && it.mode.holds_data());
-        let (name, _) = others.find(|(_, member)| !member.connected)?;
+        let (name, _) = facts.secondaries(primary).find(|(_, member)| !member.connected)?;
         Some(format!("{name} is not connected to {primary}"))
     }
 
@@ -489,6 +481,11 @@ impl Participant {
     /// upgrade, or in another one.
     pub fn claim(&self, uid: &str) -> Option<&ActiveUpgrade> {
         self.upgrade.as_ref().filter(|upgrade| upgrade.uid == uid)
+    }
+
+    /// The claim of another upgrade than the one with this UID.
+    pub fn other_claim(&self, uid: &str) -> Option<&ActiveUpgrade> {
+        self.upgrade.as_ref().filter(|upgrade| upgrade.uid != uid)
     }
 
     pub fn primary_facts(&self) -> Option<&LinkProbe> {

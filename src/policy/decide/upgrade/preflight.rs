@@ -10,10 +10,7 @@ use super::{
 };
 use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
-    model::{
-        DatabaseName, FenceState, GroupRole, LoginName, ReplicaName, name::is_same,
-        upgrade::FenceFacts,
-    },
+    model::{DatabaseName, FenceState, GroupRole, name::is_same, upgrade::FenceFacts},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -50,19 +47,14 @@ pub fn inputs(observation: &UpgradeObservation) -> Inputs {
     let uid =
         |slot: &SlotFacts| slot.found.as_ref().map(|group| group.uid.clone()).unwrap_or_default();
     let transport = transport::choose(observation);
+    let production = observation.production.found.as_ref();
     Inputs {
         production: uid(&observation.production),
         stage: uid(&observation.stage),
-        databases: observation
-            .production
-            .found
-            .as_ref()
-            .map(Participant::group_databases)
-            .unwrap_or_default(),
-        script: if let ScriptFacts::Ready(hash) = &observation.script {
-            hash.clone()
-        } else {
-            String::new()
+        databases: production.map(Participant::group_databases).unwrap_or_default(),
+        script: match &observation.script {
+            ScriptFacts::Ready(hash) => hash.clone(),
+            _ => String::new(),
         },
         transport,
         converts: transport::by_kind(transport).converts(observation).unwrap_or_default(),
@@ -77,7 +69,7 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
     let is_heard = observation
         .heard
         .as_ref()
-        .is_some_and(|it| !matches!(it, Progress::Follows(it) if it.problem.is_some()));
+        .is_some_and(|heard| !matches!(heard, Progress::Follows(heard) if heard.problem.is_some()));
     let is_there = |slot: &SlotFacts| {
         let is_ready = |group: &Participant| {
             let is_linked =
@@ -85,7 +77,7 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
             group.ready && group.silent().is_empty() && is_linked
         };
         slot.found.as_ref().is_some_and(is_ready)
-            && slot.endpoint.as_ref().is_none_or(|it| it.selector.is_some())
+            && slot.endpoint.as_ref().is_none_or(|endpoint| endpoint.selector.is_some())
     };
     if observation.slots().all(|(_, slot)| is_there(slot)) {
         Reason::PreflightFailed
@@ -98,9 +90,9 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
 fn is_applied_again(observation: &UpgradeObservation) -> bool {
     let desired = &observation.desired;
     let production = observation.production.found.as_ref();
-    let retired = production.filter(|it| it.role == Some(GroupRole::Retired));
-    let claim = retired.and_then(|it| it.upgrade.as_ref());
-    claim.is_some_and(|it| it.name == desired.name && it.namespace == desired.namespace)
+    let retired = production.filter(|group| group.role == Some(GroupRole::Retired));
+    let claim = retired.and_then(|group| group.upgrade.as_ref());
+    claim.is_some_and(|claim| claim.name == desired.name && claim.namespace == desired.namespace)
 }
 
 fn has_databases(group: &Participant) -> bool {
@@ -110,8 +102,7 @@ fn has_databases(group: &Participant) -> bool {
 /// Says which group takes part in another upgrade, if one does.
 pub fn busy(observation: &UpgradeObservation) -> Option<String> {
     observation.groups().find_map(|group| {
-        let upgrade =
-            group.upgrade.as_ref().filter(|upgrade| upgrade.uid != observation.desired.uid)?;
+        let upgrade = group.other_claim(&observation.desired.uid)?;
         Some(format!(
             "AvailabilityGroup {} is part of RollingUpgrade {} in namespace {}; wait for that \
              upgrade, or delete it",
@@ -158,16 +149,12 @@ pub fn local_problems(observation: &UpgradeObservation) -> Vec<String> {
             "spec.geo is no longer supported; remove it, and upgrade in one region or with twins",
         ));
     }
-    match &observation.script {
-        ScriptFacts::Wrong(why) => {
-            problems.push(Check::ScriptWrong.says(format_args!("spec.script: {why}")))
-        }
-        ScriptFacts::Unknown(why) => {
-            problems
-                .push(Check::ScriptWrong.says(format!("cannot read spec.script: {why}; retrying")));
-        }
-        ScriptFacts::Ready(_) => {}
-    }
+    let fault = match &observation.script {
+        ScriptFacts::Wrong(why) => Some(format!("spec.script: {why}")),
+        ScriptFacts::Unknown(why) => Some(format!("cannot read spec.script: {why}; retrying")),
+        ScriptFacts::Ready(_) => None,
+    };
+    problems.extend(fault.map(|fault| Check::ScriptWrong.says(fault)));
     problems.extend(traffic::problems(observation));
     problems
 }
@@ -186,11 +173,8 @@ fn unknown_databases(observation: &UpgradeObservation) -> Vec<String> {
     let Some(production) = &observation.production.found else { return vec![] };
     let there = production.group_databases();
     let Some(list) = list(&there) else { return vec![] };
-    let script = observation
-        .desired
-        .script
-        .database()
-        .map(|name| ("spec.script.configMap.database".to_string(), name));
+    let script = observation.desired.script.database();
+    let script = script.map(|name| ("spec.script.configMap.database".to_string(), name));
     let checks = observation.desired.verify.iter().enumerate();
     let checks = checks.map(|(at, check)| (format!("spec.verify[{at}].database"), &check.database));
     let unknown = script.into_iter().chain(checks).filter(|(_, name)| !there.contains(*name));
@@ -233,8 +217,8 @@ fn slot_problems(slot: &SlotFacts, field: &str, namespace: &str) -> Vec<String> 
         None => Some(format!("does not exist in namespace {namespace}; apply it")),
         Some(selector) => selector.is_empty().then(|| "has no selector; add one".into()),
     };
-    let endpoint = lack.map(|it| {
-        Check::EndpointMissing.says(format_args!("{field}.endpoint: Service {service} {it}"))
+    let endpoint = lack.map(|lack| {
+        Check::EndpointMissing.says(format_args!("{field}.endpoint: Service {service} {lack}"))
     });
     group.into_iter().chain(endpoint).collect()
 }
@@ -258,8 +242,8 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
     }
     for (replica, facts) in &group.facts {
         // A copy that is being seeded, or was left by a removed database, has no data of its own.
-        let outside = facts.databases.iter().filter(|(_, it)| {
-            it.group.as_ref() != Some(&group.name) && (facts.leads() || it.state != "RESTORING")
+        let outside = facts.databases.iter().filter(|(_, copy)| {
+            copy.group.as_ref() != Some(&group.name) && (facts.leads() || copy.state != "RESTORING")
         });
         problems.extend(outside.map(|(name, _)| {
             Check::DatabaseOutside.says(format_args!(
@@ -330,17 +314,15 @@ fn copy_problems(production: &Participant, copy: &Participant) -> Vec<String> {
     } else {
         ""
     };
-    let foreign = copy
-        .facts
-        .iter()
-        .flat_map(|(name, facts)| facts.databases.keys().map(move |db| (name, db)));
-    for (name, database) in foreign {
-        problems.push(Check::DatabaseInTheWay.says(format_args!(
-            "spec.stage: {name} already has a database {database}, but must receive production's; \
-             delete group {} and its volumes, or remove the database from its availability group \
-             and drop it{restores}",
-            copy.name
-        )));
+    for (name, facts) in &copy.facts {
+        for database in facts.databases.keys() {
+            problems.push(Check::DatabaseInTheWay.says(format_args!(
+                "spec.stage: {name} already has a database {database}, but must receive \
+                 production's; delete group {} and its volumes, or remove the database from its \
+                 availability group and drop it{restores}",
+                copy.name
+            )));
+        }
     }
     problems
 }
@@ -363,26 +345,26 @@ fn unlisted_databases(production: &Participant, copy: &Participant) -> Option<St
 /// because users in the copied databases refer to production's SID.
 fn other_logins(production: &Participant, copy: &Participant) -> Vec<String> {
     let Some(own) = production.primary_facts() else { return Vec::new() };
-    let theirs = copy
-        .facts
-        .iter()
-        .flat_map(|(name, facts)| facts.logins.iter().map(move |(login, it)| (name, login, it)));
-    let other = theirs
-        .filter(|(_, login, it)| own.logins.get(*login).is_some_and(|known| known.sid != it.sid));
-    let sentence = |(name, login, _): (&ReplicaName, &LoginName, _)| {
-        Check::LoginDiffers.says(format_args!(
-            "login {login} on {name} differs from production in SID; remove it from spec.logins \
-             of AvailabilityGroup {} and drop it there, so production's is copied",
-            copy.name
-        ))
-    };
-    other.map(sentence).collect()
+    let mut problems = Vec::new();
+    for (name, facts) in &copy.facts {
+        for (login, theirs) in &facts.logins {
+            if own.logins.get(login).is_some_and(|known| known.sid != theirs.sid) {
+                problems.push(Check::LoginDiffers.says(format_args!(
+                    "login {login} on {name} differs from production in SID; remove it from \
+                     spec.logins of AvailabilityGroup {} and drop it there, so production's is \
+                     copied",
+                    copy.name
+                )));
+            }
+        }
+    }
+    problems
 }
 
 /// The end of a message, with what a person should know before the upgrade starts.
 pub fn remarks(observation: &UpgradeObservation) -> String {
     let production = observation.production.found.as_ref();
-    let downtime = match production.filter(|it| !it.serves_reads_when_fenced()) {
+    let downtime = match production.filter(|group| !group.serves_reads_when_fenced()) {
         Some(group) => format!(
             "; this is downtime: {} has no secondary that admits every client, so reads stop, too",
             group.name
@@ -394,7 +376,7 @@ pub fn remarks(observation: &UpgradeObservation) -> String {
 
 /// Empty if both groups are in one time zone.
 fn other_time_zone(observation: &UpgradeObservation) -> String {
-    let zones: Vec<_> = observation.groups().map(|it| &it.objects.time_zone).collect();
+    let zones: Vec<_> = observation.groups().map(|group| &group.objects.time_zone).collect();
     match zones.as_slice() {
         [old, new] if old != new => format!(
             "; the time zone changes from {old} to {new}, and so do GETDATE() and schedules"

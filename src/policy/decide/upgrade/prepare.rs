@@ -90,10 +90,8 @@ pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
     }
     let production = view.observation.production.endpoint.as_ref();
     if let Some(missing) = production.filter(|endpoint| endpoint.target().is_none()) {
-        return view.wait(
-            Reason::EndpointsMissing,
-            format!("Service {} does not exist; apply it", missing.name),
-        );
+        let message = format!("Service {} does not exist; apply it", missing.name);
+        return view.wait(Reason::EndpointsMissing, message);
     }
     if let Some(plan) = route_to_production(view) {
         return plan;
@@ -101,18 +99,15 @@ pub fn endpoints(view: &UpgradeView<'_>) -> Plan {
     if let Some(message) = without_pods(&view.observation.stage) {
         return view.wait(Reason::EndpointsMissing, message);
     }
-    view.next(
-        UpgradeStep::ReadyForUpgrade,
-        Reason::AwaitingApproval,
-        "prepared; production was not touched",
-    )
+    let message = "prepared; production was not touched";
+    view.next(UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval, message)
 }
 
 /// `None`: the Services lead there, and nothing else would set them back after the switch.
 fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
     let observation = view.observation;
     if let Some(taken) = traffic::taken(observation) {
-        return Some(view.wait(Reason::NameTaken, taken.to_string()));
+        return Some(view.wait(Reason::NameTaken, taken));
     }
     if let Some(message) = traffic::unselected(observation) {
         return Some(view.wait(Reason::EndpointsMissing, message));
@@ -121,9 +116,8 @@ fn route_to_production(view: &UpgradeView<'_>) -> Option<Plan> {
     if let Some(message) = traffic::selector_conflict(observation) {
         // Another value would be set back at once.
         let is_same = traffic::online(observation) == Some(Slot::Production);
-        return Some(
-            view.wait(Reason::NameTaken, message).wave(steps.into_iter().filter(|_| is_same)),
-        );
+        let steps = steps.into_iter().filter(|_| is_same);
+        return Some(view.wait(Reason::NameTaken, message).wave(steps));
     }
     let message = "routing the Services of spec.traffic to production";
     (!steps.is_empty()).then(|| {
@@ -177,17 +171,13 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
         return view.wait(Reason::AwaitingApproval, message);
     }
     if !view.record.allows(Approval::Start) {
-        let message =
-            format!("ready; to make production read-only and start, {}", view.ask(Approval::Start));
-        return view.wait(
-            Reason::AwaitingApproval,
-            format!(
-                "{message}{}{}{}",
-                script::remark(view),
-                logins::remarks(view),
-                preflight::remarks(view.observation)
-            ),
-        );
+        let message = [
+            format!("ready; to make production read-only and start, {}", view.ask(Approval::Start)),
+            script::remark(view),
+            logins::remarks(view),
+            preflight::remarks(view.observation),
+        ];
+        return view.wait(Reason::AwaitingApproval, message.concat());
     }
     let starting = script::prepare(view).or_else(|| twins::start(view));
     if let Some(plan) = starting.or_else(|| transport.before_fence(view)) {
@@ -195,7 +185,7 @@ pub fn ready(view: &UpgradeView<'_>) -> Plan {
     }
     if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
         return view
-            .wait(Reason::Starting, why.to_string())
+            .wait(Reason::Starting, why)
             .wave(stage_fence::claim(view, Some(StageState::Closed)))
             .recheck(READ_ONLY_POLL_INTERVAL);
     }
@@ -247,28 +237,25 @@ fn late(view: &UpgradeView<'_>) -> Option<Message> {
     if let Some(why) = unready(view.production).or_else(|| unready(view.stage)) {
         return Some(why.into());
     }
+    let has_left =
+        |who| format!("{who} has left the upgrade; delete this RollingUpgrade and reapply it");
     // A fence of format 1 lists other logins. It gets the present ones when it closes.
     if view.claimed_fence().is_none_or(|fence| fence.state != FenceState::Prepared) {
-        return Some(
-            "production has left the upgrade; delete this RollingUpgrade and reapply it".into(),
-        );
+        return Some(has_left("production").into());
     }
     if view.stage_claim().is_none() {
-        return Some(
-            "the stage has left the upgrade; delete this RollingUpgrade and reapply it".into(),
-        );
+        return Some(has_left("the stage").into());
     }
-    let lag = transport::of(view.record).lag(view);
-    let lag = lag.or_else(|| traffic::certificate(view.observation).map(Message::from));
-    let lag = lag.or_else(|| traffic::switch_problem(view.observation).map(Message::from));
-    if let Some(what) = lag
-        .or_else(|| twins::late(view).map(Message::from))
-        .or_else(|| logins::differ(view).map(Message::from))
-    {
-        return Some(what);
+    if let Some(lag) = transport::of(view.record).lag(view) {
+        return Some(lag);
     }
-    let delay = pause_delay(view).filter(|_| !view.observation.desired.is_immediate)?;
-    Some(delay.to_string().into())
+    let delay = || pause_delay(view).filter(|_| !view.observation.desired.is_immediate);
+    traffic::certificate(view.observation)
+        .or_else(|| traffic::switch_problem(view.observation))
+        .or_else(|| twins::late(view))
+        .or_else(|| logins::differ(view))
+        .or_else(|| Some(delay()?.to_string()))
+        .map(Message::from)
 }
 
 /// The links are the one to the stage, and those to the twins of both groups.

@@ -27,6 +27,7 @@ pub const JOB_OVERHEAD_MS: i64 = 1_000;
 const ESTIMATE_MARGIN_PERCENT: i64 = 30;
 
 /// One rehearsal. Times are milliseconds, and moments count from 1970.
+#[skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rehearsal {
@@ -39,19 +40,15 @@ pub struct Rehearsal {
     /// `spec.script.timeoutSeconds` when it began.
     pub timeout: u64,
     /// `spec.retry` when it began.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<String>,
     /// The replica of the stage on which it runs.
     pub lent: ReplicaName,
     pub phase: RehearsalPhase,
     /// How long the stage took to close that replica to clients.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<i64>,
     /// The message to the other region whose answer is being timed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ping: Option<Ping>,
     /// The last log backup, once every copy of a stage that follows log backups has it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tail: Option<RestoredTail>,
 }
 
@@ -215,10 +212,8 @@ impl Measured {
 
     /// Seconds for which production is read-only at worst.
     pub fn predicted(&self, desired: &DesiredUpgrade) -> i64 {
-        let sum = self
-            .parts(desired)
-            .iter()
-            .fold(0, |sum: i64, (_, seconds)| sum.saturating_add(*seconds));
+        let parts = self.parts(desired).map(|(_, seconds)| seconds);
+        let sum = parts.into_iter().fold(0, i64::saturating_add);
         seconds(sum.saturating_mul(100 + ESTIMATE_MARGIN_PERCENT), 100)
     }
 
@@ -243,7 +238,8 @@ impl Measured {
     fn too_long(&self, desired: &DesiredUpgrade) -> Option<Message> {
         let script = self.script_seconds();
         let timeout = desired.script_time.as_secs() as i64;
-        let recovery = self.recovery.map(|it| format!(", and recovery {} s", seconds(it, 1_000)));
+        let recovery =
+            self.recovery.map(|took| format!(", and recovery {} s", seconds(took, 1_000)));
         let recovery = recovery.unwrap_or_default();
         let (what, limit) = if self.predicted(desired) > desired.read_only_limit() {
             (
@@ -258,21 +254,16 @@ impl Measured {
         } else {
             return None;
         };
-        let faster = if self.sending_to_twin() > script {
-            format!(
-                "write less log (sending its {} MiB to the other region takes {} s)",
-                self.log_bytes >> 20,
-                self.sending_to_twin()
-            )
+        let mib = self.log_bytes >> 20;
+        let to_twin = self.sending_to_twin();
+        let faster = if to_twin > script {
+            format!("write less log (sending its {mib} MiB to the other region takes {to_twin} s)")
         } else if script > seconds(self.script, 1_000) {
-            format!(
-                "write less log (sending its {} MiB to the secondaries takes that long)",
-                self.log_bytes >> 20
-            )
+            format!("write less log (sending its {mib} MiB to the secondaries takes that long)")
+        } else if let Some(file) = &self.slowest {
+            format!("speed up its slowest file {file}")
         } else {
-            self.slowest
-                .as_ref()
-                .map_or("speed it up".into(), |file| format!("speed up its slowest file {file}"))
+            "speed it up".into()
         };
         Some(match desired.script {
             Script::Nothing => Message::with_remedy(what, format!("raise spec.{limit}")),
@@ -316,10 +307,8 @@ impl RehearsalNeed {
                         Self::Wait(Reason::WindowTooLong, message)
                     }
                     None if mode == Some(RehearsalMode::Only) => {
-                        let message = format!(
-                            "{}; to start the upgrade, remove spec.rehearsal",
-                            measured.in_words(desired)
-                        );
+                        let message = measured.in_words(desired)
+                            + "; to start the upgrade, remove spec.rehearsal";
                         Self::Wait(Reason::Rehearsed, message.into())
                     }
                     None => Self::GoOn,

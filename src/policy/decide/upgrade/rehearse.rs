@@ -9,9 +9,8 @@ use super::{
         self, JOB_OVERHEAD_MS, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
         RehearsalPhase, subject,
     },
-    release::{self, Unverified},
-    script, sessions, stage_fence,
-    transport::{self, NotOpen, Transport},
+    release, script, sessions, stage_fence,
+    transport::{self, NotPassed, Transport},
     twins,
     view::{NEW_STEP_POLL_INTERVAL, UpgradeView, at, quick_pause},
 };
@@ -40,8 +39,7 @@ pub fn rehearse(view: &UpgradeView<'_>) -> Plan {
         RehearsalPhase::Returning(outcome) | RehearsalPhase::Over(outcome) => {
             run.give_back(outcome)
         }
-        _ if run.is_in_vain() => run
-            .to(RehearsalPhase::Returning(RehearsalOutcome::Abandoned), "cancelling the rehearsal"),
+        _ if run.is_in_vain() => run.end(RehearsalOutcome::Abandoned, "cancelling the rehearsal"),
         RehearsalPhase::TakingOut => run.take_out(),
         RehearsalPhase::Running { since, log_before } => run.script(*since, *log_before),
         RehearsalPhase::Verifying { since, measured } => run.verify(*since, measured),
@@ -57,11 +55,8 @@ fn between(view: &UpgradeView<'_>) -> Plan {
         RehearsalNeed::Rehearse => begin(view),
         RehearsalNeed::Wait(reason, message) => view.wait(reason, message),
         RehearsalNeed::GoOn => {
-            let last = view
-                .record
-                .rehearsal
-                .as_ref()
-                .filter(|last| last.counts(&view.record.inputs, view.observation.at));
+            let last = view.record.rehearsal.as_ref();
+            let last = last.filter(|last| last.counts(&view.record.inputs, view.observation.at));
             let (reason, message) = match last.map(|last| &last.phase) {
                 Some(RehearsalPhase::Over(RehearsalOutcome::Passed(measured))) => {
                     (Reason::Rehearsed, measured.in_words(&view.observation.desired))
@@ -80,9 +75,8 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
     let waits =
         |why: Message| view.wait(Reason::Rehearsing, why.prefixed("the rehearsal has not begun: "));
     if !stage.ready {
-        return waits(
-            format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message).into(),
-        );
+        let why = format!("AvailabilityGroup {} is not ready: {}", stage.name, stage.message);
+        return waits(why.into());
     }
     let transport = transport::of(view.record);
     if let Some(why) = transport.lag(view) {
@@ -92,15 +86,11 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
     let Some((lent, _)) = stage.answering().filter(|(_, facts)| fits(facts)).last() else {
         return waits("no stage secondary is reachable".into());
     };
-    let message = format!("rehearsing on {lent}");
-    let script = inputs.script.clone();
-    let subject = subject(inputs);
-    let timeout = inputs.desired.script_time.as_secs();
     let rehearsal = Rehearsal {
         at: view.observation.at,
-        script,
-        subject,
-        timeout,
+        script: inputs.script.clone(),
+        subject: subject(inputs),
+        timeout: inputs.desired.script_time.as_secs(),
         retry: inputs.desired.retry.clone(),
         lent: lent.clone(),
         phase: RehearsalPhase::TakingOut,
@@ -108,14 +98,10 @@ fn begin(view: &UpgradeView<'_>) -> Plan {
         ping: None,
         tail: None,
     };
-    Plan::write(
-        Record { rehearsal: Some(rehearsal), ..view.record.clone() },
-        Reason::Rehearsing,
-        message,
-    )
+    view.note_rehearsal(rehearsal, format!("rehearsing on {lent}"))
 }
 
-/// A rehearsal that is under way, with the answer of its replica.
+/// A rehearsal that is under way, with the probe of its replica.
 struct RehearsalRun<'a> {
     view: &'a UpgradeView<'a>,
     rehearsal: &'a Rehearsal,
@@ -130,12 +116,12 @@ impl RehearsalRun<'_> {
     }
 
     fn to(&self, phase: RehearsalPhase, message: impl Into<Message>) -> Plan {
-        self.write(Rehearsal { phase, ping: None, ..self.rehearsal.clone() }, message)
+        self.view.note_rehearsal(Rehearsal { phase, ping: None, ..self.rehearsal.clone() }, message)
     }
 
-    fn write(&self, rehearsal: Rehearsal, message: impl Into<Message>) -> Plan {
-        let record = Record { rehearsal: Some(rehearsal), ..self.view.record.clone() };
-        Plan::write(record, Reason::Rehearsing, message)
+    /// Ends the run with this outcome, and begins to drop the copies.
+    fn end(&self, outcome: RehearsalOutcome, message: impl Into<Message>) -> Plan {
+        self.to(RehearsalPhase::Returning(outcome), message)
     }
 
     fn wait(&self, message: impl Into<Message>) -> Plan {
@@ -143,10 +129,7 @@ impl RehearsalRun<'_> {
     }
 
     fn fail(&self, why: &str) -> Plan {
-        let plan = self.to(
-            RehearsalPhase::Returning(RehearsalOutcome::Failed(why.into())),
-            rehearsal::failed(why),
-        );
+        let plan = self.end(RehearsalOutcome::Failed(why.into()), rehearsal::failed(why));
         Plan { reason: Reason::RehearsalFailed, ..plan }
     }
 
@@ -192,19 +175,20 @@ impl RehearsalRun<'_> {
                 .recheck(NEW_STEP_POLL_INTERVAL);
         }
         if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
-            return self.wait(why.to_string()).recheck(quick_pause(view.observation));
+            return self.wait(why).recheck(quick_pause(view.observation));
         }
         if self.rehearsal.fence.is_none() {
             let fence = Some(view.observation.at.saturating_sub(self.rehearsal.at).max(0));
-            return self.write(Rehearsal { fence, ..self.rehearsal.clone() }, "opening the copies");
+            let rehearsal = Rehearsal { fence, ..self.rehearsal.clone() };
+            return view.note_rehearsal(rehearsal, "opening the copies");
         }
         // The Job of the last rehearsal has stayed for its log.
         let old =
             (view.observation.job != ScriptJobState::Absent).then_some(Action::ForgetRehearsal);
         match self.transport.open_for_rehearsal(view, self.rehearsal, &self.token()) {
             Ok(()) => {}
-            Err(NotOpen::Waits(plan)) => return plan.in_lanes(old),
-            Err(NotOpen::Fails(why)) => return self.fail(&why),
+            Err(NotPassed::Waits(plan)) => return plan.in_lanes(old),
+            Err(NotPassed::Fails(why)) => return self.fail(&why),
         }
         let plan = self.wait(format!("waiting to read the copies on {lent}")).wave(old);
         match self.log_bytes().filter(|_| plan.is_empty()) {
@@ -233,14 +217,13 @@ impl RehearsalRun<'_> {
                     return self.fail("production's group has no databases");
                 };
                 let barrier = self.token();
-                let hash = self.rehearsal.script.clone();
                 let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
                 let links = links::to_twin(self.facts).chain([view.link()]).collect();
                 let order = ScriptOrder {
                     database,
                     barrier,
                     completion,
-                    hash,
+                    hash: self.rehearsal.script.clone(),
                     links,
                     lent: Some(lent.clone()),
                     waits: None,
@@ -262,10 +245,8 @@ impl RehearsalRun<'_> {
                 "the script is running on {lent}; the log of its Job shows progress"
             )),
             ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why) => {
-                self.wait(Message::with_remedy(
-                    format!("the script pod is not running: {why}"),
-                    "correct that",
-                ))
+                let cause = format!("the script pod is not running: {why}");
+                self.wait(Message::with_remedy(cause, "correct that"))
             }
             ScriptJobState::Failed(words) => {
                 self.fail(&script::with_lost_user(view, self.facts, words))
@@ -286,10 +267,8 @@ impl RehearsalRun<'_> {
                     slowest: is_ours.then(|| words.chars().take(MAX_NAME_LENGTH).collect()),
                     ..opening
                 };
-                self.to(
-                    RehearsalPhase::Verifying { since: view.observation.at, measured },
-                    "the script succeeded",
-                )
+                let since = view.observation.at;
+                self.to(RehearsalPhase::Verifying { since, measured }, "the script succeeded")
             }
         }
     }
@@ -299,13 +278,10 @@ impl RehearsalRun<'_> {
             Ok(()) => {
                 let measured =
                     Measured { verify: self.view.observation.answered_in, ..measured.clone() };
-                self.to(
-                    RehearsalPhase::Returning(RehearsalOutcome::Passed(measured)),
-                    "every query passed",
-                )
+                self.end(RehearsalOutcome::Passed(measured), "every query passed")
             }
-            Err(Unverified::Waits(plan)) => self.unless_late(since, plan),
-            Err(Unverified::Wrong(why)) => self.fail(&why),
+            Err(NotPassed::Waits(plan)) => self.unless_late(since, plan),
+            Err(NotPassed::Fails(why)) => self.fail(&why),
         }
     }
 
@@ -333,7 +309,7 @@ impl RehearsalRun<'_> {
         }
         // The seeding of the stage's twin gives the rate to the other region.
         let twin_is_seeded = view.stage.primary_facts().is_some_and(|facts| {
-            let runs = |name| facts.sent(name).and_then(|it| it.group.as_ref());
+            let runs = |name| facts.sent(name).and_then(|seeding| seeding.group.as_ref());
             view.databases().iter().filter_map(runs).any(|link| facts.links.contains_key(link))
         });
         if twin_is_seeded && matches!(outcome, RehearsalOutcome::Passed(_)) {
@@ -362,7 +338,7 @@ impl RehearsalRun<'_> {
         let now = self.view.observation.at;
         let send = |is_first| {
             let ping = Some(Ping { sent: now, is_first });
-            Err(self.write(Rehearsal { ping, ..self.rehearsal.clone() }, message))
+            Err(self.view.note_rehearsal(Rehearsal { ping, ..self.rehearsal.clone() }, message))
         };
         if self.view.production.twin.is_none() {
             return Ok(None);

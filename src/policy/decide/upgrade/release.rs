@@ -6,7 +6,9 @@ use super::{
     logins,
     observation::{MAX_REPORTED_ANSWER_LENGTH, QueryResult},
     record::{Barrier, ReadOnlyWindow},
-    script, sessions, stage_fence, traffic, transport, twins,
+    script, sessions, stage_fence, traffic,
+    transport::{self, NotPassed},
+    twins,
     view::UpgradeView,
 };
 use crate::{
@@ -24,19 +26,11 @@ use std::time::Duration;
 /// Within this time, a connected secondary notices a promotion.
 const PROMOTION_NOTICE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why the queries of `spec.verify` have not passed.
-pub enum Unverified {
-    /// An answer is missing.
-    Waits(Plan),
-    /// The sentence says which answer is not the expected one.
-    Wrong(String),
-}
-
 /// Compares the answers with `spec.verify`. `asking` is the reason while the queries run.
-pub fn answered(view: &UpgradeView<'_>, asking: Reason) -> Result<(), Unverified> {
+pub fn answered(view: &UpgradeView<'_>, asking: Reason) -> Result<(), NotPassed> {
     let queries = &view.observation.desired.verify;
     if view.observation.answers.len() < queries.len() {
-        return Err(Unverified::Waits(view.wait(asking, "running the spec.verify queries")));
+        return Err(NotPassed::Waits(view.wait(asking, "running the spec.verify queries")));
     }
     for (number, (answer, expected)) in view.observation.answers.iter().zip(queries).enumerate() {
         let field = format!("spec.verify[{number}]");
@@ -49,14 +43,12 @@ pub fn answered(view: &UpgradeView<'_>, asking: Reason) -> Result<(), Unverified
             }
             QueryResult::Value(value) => {
                 let read: String = value.chars().take(MAX_REPORTED_ANSWER_LENGTH).collect();
-                Unverified::Wrong(format!(
-                    "{field} returned {read:?}, expected {:?}",
-                    expected.expect
-                ))
+                let expected = &expected.expect;
+                NotPassed::Fails(format!("{field} returned {read:?}, expected {expected:?}"))
             }
-            QueryResult::Error(why) => Unverified::Wrong(format!("{field}: {why}")),
+            QueryResult::Error(why) => NotPassed::Fails(format!("{field}: {why}")),
             QueryResult::Silent(why) => {
-                Unverified::Waits(view.unreachable(format!("{field} got no response: {why}")))
+                NotPassed::Waits(view.unreachable(format!("{field} got no response: {why}")))
             }
         });
     }
@@ -70,17 +62,14 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
     match answered(view, Reason::Verifying) {
         _ if is_open => {}
         Ok(()) => {}
-        Err(Unverified::Waits(plan)) => return plan,
-        Err(Unverified::Wrong(message)) => {
+        Err(NotPassed::Waits(plan)) => return plan,
+        Err(NotPassed::Fails(message)) => {
             return give_up(view, Reason::VerificationFailed, message);
         }
     }
     if let Some(waits) = twins::lacks(view, Mark::Completion) {
-        return view.wait(Reason::Verifying, waits).wave(twins::marks(
-            view,
-            view.stage,
-            Mark::Completion,
-        ));
+        let marks = twins::marks(view, view.stage, Mark::Completion);
+        return view.wait(Reason::Verifying, waits).wave(marks);
     }
     let unready = without_ready_pod(view);
     // If nothing is waited for, the stage opens with the switch, and no rollback can leave rows on
@@ -101,7 +90,8 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
 
 /// Says that users would reach no pod of the new version.
 fn without_ready_pod(view: &UpgradeView<'_>) -> Option<String> {
-    let endpoint = view.observation.stage.endpoint.as_ref().filter(|it| it.ready == 0)?;
+    let endpoint =
+        view.observation.stage.endpoint.as_ref().filter(|endpoint| endpoint.ready == 0)?;
     let unready = || format!("0 of {} pods of Service {} are ready", endpoint.pods, endpoint.name);
     Some(traffic::unselected_of([endpoint]).unwrap_or_else(unready))
 }
@@ -194,10 +184,8 @@ fn unchanged(
                  to the barrier at {last}; take no log backups while production is read-only"
             ),
             Writes::Unread(why) => {
-                return Some(view.wait(
-                    Reason::Switching,
-                    format!("waiting to read the log of {database} on {primary}: {why}"),
-                ));
+                let message = format!("waiting to read the log of {database} on {primary}: {why}");
+                return Some(view.wait(Reason::Switching, message));
             }
         };
         return Some(give_up(view, Reason::LateCommit, message));
@@ -221,16 +209,15 @@ fn cannot_route(view: &UpgradeView<'_>) -> Option<String> {
     let endpoint = view.observation.stage.endpoint.as_ref();
     let is_gone = endpoint.is_some_and(|endpoint| endpoint.target().is_none());
     let gone = is_gone.then(|| "the stage's Service is gone; apply it again".into());
-    gone.or_else(|| Some(traffic::taken(view.observation)?.to_string()))
+    gone.or_else(|| traffic::taken(view.observation))
 }
 
 /// The switch is recorded: whatever happens now, production stays fenced and users go to the stage.
 pub fn lead(view: &UpgradeView<'_>) -> Plan {
     let online = view.observation.stage.name();
     if !view.asked_for(FenceState::Kept) {
-        return view
-            .wait(Reason::Switching, "fencing production permanently")
-            .wave([view.claim(FenceState::Kept)]);
+        let claim = view.claim(FenceState::Kept);
+        return view.wait(Reason::Switching, "fencing production permanently").wave([claim]);
     }
     if let Some(plan) = twins::shuts_out(view) {
         return plan;
@@ -268,46 +255,34 @@ pub fn lead(view: &UpgradeView<'_>) -> Plan {
 /// A production that was deleted needs no approval.
 pub fn soak(view: &UpgradeView<'_>) -> Plan {
     let online = view.observation.stage.name();
+    let waits = |rest: &str| view.wait(Reason::Switched, format!("users are on {online}{rest}"));
     // The mark is missing if a person has gone on with the new version in the other region.
     let marks = twins::marks(view, view.production, Mark::Superseded);
     if !marks.is_empty() {
-        return view.wait(Reason::Switched, format!("users are on {online}")).wave(marks);
+        return waits("").wave(marks);
     }
     if view.observation.production.is_invalid {
         let why = view.observation.production.why_missing();
-        let message = format!(
-            "users are on {online}; AvailabilityGroup {why}; correct it before you retire the old \
-             version or roll back"
-        );
-        return view.wait(Reason::Switched, message);
+        return waits(&format!(
+            "; AvailabilityGroup {why}; correct it before you retire the old version or roll back"
+        ));
     }
     let hint = discard::hint(view.observation);
     let needed = view.observation.unprotected().or_else(|| twins::lacks_switch(view));
     if let Some(why) = needed.filter(|_| view.observation.production.found.is_some()) {
-        return view.wait(
-            Reason::Switched,
-            format!("users are on {online}; keep the old version, since {why}{hint}"),
-        );
+        return waits(&format!("; keep the old version, since {why}{hint}"));
     }
     if let Some(late) = unresumed(view) {
-        return view.wait(
-            Reason::Switched,
-            format!("users are on {online}; waiting for {late} to synchronize{hint}"),
-        );
+        return waits(&format!("; waiting for {late} to synchronize{hint}"));
     }
     if !view.record.allows(Approval::Retire) && view.observation.production.found.is_some() {
         let old = &view.production.name;
-        let online = match twins::was_switched_by_twin(view) {
-            true => format!(
-                "{online}; {old} may have taken writes that the new version lacks: save them"
-            ),
-            false => online.into(),
+        let warning = match twins::was_switched_by_twin(view) {
+            true => format!("; {old} may have taken writes that the new version lacks: save them"),
+            false => String::new(),
         };
-        let message = format!(
-            "users are on {online}; to retire the old version, {}{hint}",
-            view.ask(Approval::Retire)
-        );
-        return view.wait(Reason::Switched, message);
+        let ask = view.ask(Approval::Retire);
+        return waits(&format!("{warning}; to retire the old version, {ask}{hint}"));
     }
     view.next(UpgradeStep::Retiring, Reason::Switched, "retiring the old version")
 }
@@ -326,9 +301,7 @@ fn unresumed<'a>(view: &UpgradeView<'a>) -> Option<&'a ReplicaName> {
     let has_all = |member: &LinkedReplica| {
         databases().all(|name| member.databases.get(name).is_some_and(follows))
     };
-    its.members()
-        .find(|(name, member)| *name != primary && member.mode.holds_data() && !has_all(member))
-        .map(|(name, _)| name)
+    its.secondaries(primary).find(|(_, member)| !has_all(member)).map(|(name, _)| name)
 }
 
 /// Releases the stage from the upgrade. Nothing that a user applied is deleted.

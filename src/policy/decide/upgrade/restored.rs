@@ -2,7 +2,7 @@
 //! record would roll back, and lead users to a version that lacks their writes.
 
 use super::{
-    Action, Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, preflight,
+    Check, Cutover, Mark, Plan, Reason, Record, UpgradeObservation, UpgradeStep, preflight,
     record::{Barrier, ReadOnlyWindow},
     view::UpgradeView,
 };
@@ -32,26 +32,25 @@ pub fn catch_up(observation: &UpgradeObservation) -> Option<Plan> {
         return Some(Plan::new(Reason::PreflightFailed, message));
     }
     let window = ReadOnlyWindow { since: observation.at, until: None };
-    let last_commits = record.cutover.barrier().map(|it| it.last_commits.clone());
+    let last_commits = record.cutover.barrier().map(|barrier| barrier.last_commits.clone());
     let superseded = view.production.twin.is_some();
     let barrier = Barrier { last_commits: last_commits.unwrap_or_default(), superseded };
     let record = Record {
         cutover: Cutover::Switched(window, barrier),
         aborted: false,
         failure: None,
-        rehearsal: record.rehearsal.clone().filter(|it| it.is_over()),
+        rehearsal: record.rehearsal.clone().filter(|rehearsal| rehearsal.is_over()),
         ..view.record_in(UpgradeStep::Switching)
     };
     let message =
         format!("status.record is older than the switch from {old} to {new}; going on from there");
-    let announce = Action::EmitEvent(Reason::Switching, message.clone());
-    Some(Plan::new(Reason::Switching, message).record(record).wave([announce]))
+    Some(Plan::new(Reason::Switching, message).record(record).announce())
 }
 
 /// The same for a status from before the first attempt. `None`: that attempt has not switched.
 pub fn without_record(observation: &UpgradeObservation) -> Option<Plan> {
     let production = observation.production.found.as_ref();
-    production.filter(|it| it.role == Some(GroupRole::Retired))?;
+    production.filter(|group| group.role == Some(GroupRole::Retired))?;
     let first = Record::first(1, preflight::inputs(observation), observation.at);
     let assumed = UpgradeObservation { record: Some(first), ..observation.clone() };
     catch_up(&assumed).filter(|plan| plan.reason == Reason::Switching)
@@ -79,8 +78,8 @@ fn is_behind(view: &UpgradeView<'_>) -> bool {
     }
     let trigger = view.production.primary_facts().and_then(|facts| facts.fence.as_ref());
     let lasts = trigger.is_some_and(FenceFacts::is_permanent);
-    let is_asked = claimed.is_some_and(|it| it.opens() == PERMANENT_FENCE_END);
+    let is_asked = claimed.is_some_and(|fence| fence.opens() == PERMANENT_FENCE_END);
     has_users(view)
-        || claimed.is_some_and(|it| it.state == FenceState::Kept)
+        || claimed.is_some_and(|fence| fence.state == FenceState::Kept)
         || lasts && !is_asked && record.step < UpgradeStep::Switching
 }

@@ -83,18 +83,15 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
         } else {
             "disconnecting the stage from its twin"
         };
-        return Some(
-            Plan::new(Reason::Emptying, message).wave([Action::claim(Slot::Stage, wanted)]),
-        );
+        let claim = Action::claim(Slot::Stage, wanted);
+        return Some(Plan::new(Reason::Emptying, message).wave([claim]));
     }
     if all.is_empty() {
         return Some(preflight(observation, record.attempt + 1));
     }
     if stage.facts.values().any(|facts| links::to_twin(facts).next().is_some()) {
-        return Some(Plan::new(
-            Reason::Emptying,
-            "waiting for the stage to disconnect from its twin",
-        ));
+        let message = "waiting for the stage to disconnect from its twin";
+        return Some(Plan::new(Reason::Emptying, message));
     }
     let mut steps = links::drops(production, &link);
     if steps.is_empty() {

@@ -39,11 +39,12 @@ pub fn if_required(view: &UpgradeView<'_>) -> Option<Plan> {
 
 /// Restores production as it was: without fence and link, and with its users.
 pub fn roll(view: &UpgradeView<'_>) -> Plan {
+    let waits = |message: &str| view.wait(Reason::RollingBack, message);
     if let Some(closes) = discard::closes(view).or_else(|| stage_fence::closes(view)) {
         return closes;
     }
     if let Some(open) = lift_fence(view) {
-        return view.wait(Reason::RollingBack, "lifting the fence").wave([open]);
+        return waits("lifting the fence").wave([open]);
     }
     // A Service that was never created is not needed now.
     let observation = view.observation;
@@ -57,7 +58,7 @@ pub fn roll(view: &UpgradeView<'_>) -> Plan {
     let mut steps: Vec<_> = database.into_iter().chain(service).collect();
     steps.extend(links::drops(view.production, &view.link()));
     if view.claimed_fence().is_some() || view.production.readers {
-        return view.wait(Reason::RollingBack, "waiting for production to be writable").wave(steps);
+        return waits("waiting for production to be writable").wave(steps);
     }
     if view.record.cutover.window().is_some_and(|window| window.until.is_none()) {
         let record = view.record.clone().writable(view.observation.at);
@@ -65,14 +66,10 @@ pub fn roll(view: &UpgradeView<'_>) -> Plan {
             .wave(steps);
     }
     if !steps.is_empty() || view.production.facts.is_empty() {
-        return view
-            .wait(Reason::RollingBack, "dropping the distributed AG on production")
-            .wave(steps);
+        return waits("dropping the distributed AG on production").wave(steps);
     }
     if let Some(release) = view.release(Slot::Production) {
-        return view
-            .wait(Reason::RollingBack, "releasing production from the upgrade")
-            .wave([release]);
+        return waits("releasing production from the upgrade").wave([release]);
     }
     let message = match view.record.failed_for(Reason::Discarded) {
         true => format!("users are on production as it was at the switch; {}", discard::KEPT),

@@ -65,12 +65,8 @@ pub fn late_start(view: &UpgradeView<'_>) -> Option<Action> {
 /// The IDs of the pods that wait on this instance.
 fn waiting<'a>(view: &UpgradeView<'_>, facts: &'a LinkProbe) -> Vec<&'a str> {
     let login = distributed::runner(&view.attempt());
-    facts
-        .sessions
-        .values()
-        .filter(|it| it.login == login)
-        .filter_map(|it| it.program.strip_prefix(WAITS))
-        .collect()
+    let own = facts.sessions.values().filter(|session| session.login == login);
+    own.filter_map(|session| session.program.strip_prefix(WAITS)).collect()
 }
 
 /// Starts the pod. Its session proves that it has its image and its files, and reaches the stage.
@@ -86,10 +82,8 @@ pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
     let is_slow = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY / 3;
     let is_overdue = view.observation.lasting >= SCRIPT_POD_RETRY_DELAY;
     let stuck = |what: String| {
-        let message = Message::with_remedy(
-            format!("{what}; production is writable"),
-            "correct that, or set spec.abort",
-        );
+        let cause = format!("{what}; production is writable");
+        let message = Message::with_remedy(cause, "correct that, or set spec.abort");
         view.wait(Reason::ScriptNotStarted, message)
     };
     let is_own = matches!(desired.script, Script::Job(_));
@@ -163,6 +157,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
     };
     let is_marked = its.has_mark(&order.database, Mark::Completion, &order.completion);
     let has_script = desired.script != Script::Nothing;
+    let waits = |message: &str| view.wait(Reason::RunningScript, message);
     let ended = |how: &str| {
         if is_marked {
             let record = Record { failure: None, ..view.record_in(UpgradeStep::Verifying) };
@@ -174,7 +169,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             write_mark(view.stage, primary, &order.database, Mark::Completion, &order.completion);
         // The queries of `spec.verify` need the login, also without a script.
         let login = (!has_script).then(|| admit(view, primary, &order));
-        view.wait(Reason::RunningScript, how).wave(login).wave([mark])
+        waits(how).wave(login).wave([mark])
     };
     // Kubernetes would count the time that the pod has waited. Quorate's own runner has a clock.
     let is_late = matches!(desired.script, Script::Job(_))
@@ -196,12 +191,12 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             view.unreachable(format!("cannot read the script Job: {why}"))
         }
         (_, ScriptJobState::Failed(words)) => failed(view, &with_lost_user(view, its, words)),
-        (_, ScriptJobState::Absent) => view
-            .wait(Reason::RunningScript, "starting the script")
-            .waves(starts(view, primary, order)),
-        _ if !waiting(view, its).is_empty() => view
-            .wait(Reason::RunningScript, "starting the script")
-            .wave([admit(view, primary, &order)]),
+        (_, ScriptJobState::Absent) => {
+            waits("starting the script").waves(starts(view, primary, order))
+        }
+        _ if !waiting(view, its).is_empty() => {
+            waits("starting the script").wave([admit(view, primary, &order)])
+        }
         _ if is_late => failed(view, "the Job exceeded spec.script.timeoutSeconds"),
         (_, ScriptJobState::Waiting(why) | ScriptJobState::LacksOwnImage(why)) => {
             let message = Message::with_remedy(
@@ -210,10 +205,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             );
             view.wait(Reason::RunningScript, message)
         }
-        _ => view.wait(
-            Reason::RunningScript,
-            "the script is running; the log of its Job shows progress",
-        ),
+        _ => waits("the script is running; the log of its Job shows progress"),
     }
 }
 
@@ -228,15 +220,8 @@ pub fn admit(view: &UpgradeView<'_>, replica: &ReplicaName, order: &ScriptOrder)
     let leads = view.stage.facts.get(replica).is_some_and(LinkProbe::leads);
     let databases =
         view.databases().iter().map(|name| (name.clone(), order.barrier.clone())).collect();
-    sql(
-        view.stage,
-        replica,
-        LinkStep::CreateRunner {
-            attempt: view.attempt(),
-            databases,
-            lent: order.lent.is_some() && !leads,
-        },
-    )
+    let lent = order.lent.is_some() && !leads;
+    sql(view.stage, replica, LinkStep::CreateRunner { attempt: view.attempt(), databases, lent })
 }
 
 /// The waves for a Job that does not wait.

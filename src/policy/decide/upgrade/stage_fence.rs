@@ -61,11 +61,8 @@ pub fn upkeep(view: &UpgradeView<'_>) -> Vec<Action> {
         return vec![];
     };
     let fenced = concerned(view).filter(|(_, facts)| has_trigger(fence, facts));
-    fenced
-        .filter_map(|(name, facts)| {
-            sessions::kill(at(view.stage, name), writers(fence, facts).iter())
-        })
-        .collect()
+    let kill = |(name, facts)| sessions::kill(at(view.stage, name), writers(fence, facts));
+    fenced.filter_map(kill).collect()
 }
 
 /// The answering replicas that get the trigger.
@@ -88,41 +85,27 @@ fn has_trigger(fence: &StageFence, facts: &LinkProbe) -> bool {
 /// The sessions that the trigger would refuse.
 fn writers<'a>(fence: &StageFence, facts: &'a LinkProbe) -> BTreeMap<i64, &'a ClientSession> {
     let is_reader = fence.state == StageState::ReadOnly && !facts.leads();
-    let stays = |it: &ClientSession| {
-        is_reader || it.rolling_back || fence.allowed.iter().any(|login| login.as_str() == it.login)
+    let stays = |session: &ClientSession| {
+        is_reader
+            || session.rolling_back
+            || fence.allowed.iter().any(|login| login.as_str() == session.login)
     };
-    facts
-        .sessions
-        .iter()
-        .filter(|(_, session)| !stays(session))
-        .map(|(id, session)| (*id, session))
-        .collect()
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum StageFenceWait {
-    #[error("waiting for the logon trigger on {0}")]
-    Trigger(String),
-    #[error("ending client sessions on {0}")]
-    Sessions(String),
-    #[error("the stage's primary is unreachable")]
-    NoPrimary,
+    sessions::matching(facts, |session| !stays(session))
 }
 
 /// What is missing until this state is in force on the replicas that answer.
-pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<StageFenceWait> {
+pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<String> {
     let fence = view.stage_fence(state);
-    if let Some(names) =
-        list(concerned(view).filter(|(_, facts)| !has_trigger(&fence, facts)).map(|(name, _)| name))
-    {
-        return Some(StageFenceWait::Trigger(names));
+    let without_trigger = concerned(view).filter(|(_, facts)| !has_trigger(&fence, facts));
+    if let Some(names) = list(without_trigger.map(|(name, _)| name)) {
+        return Some(format!("waiting for the logon trigger on {names}"));
     }
     let with_writers = concerned(view)
         .filter(|(_, facts)| !state.admits_clients() && !writers(&fence, facts).is_empty());
     if let Some(names) = list(with_writers.map(|(name, _)| name)) {
-        return Some(StageFenceWait::Sessions(names));
+        return Some(format!("ending client sessions on {names}"));
     }
-    view.stage.primary().is_none().then_some(StageFenceWait::NoPrimary)
+    view.stage.primary().is_none().then(|| "the stage's primary is unreachable".into())
 }
 
 /// Lets clients in. The last commits are recorded first, so that theirs can be found. `None`: they
@@ -130,7 +113,7 @@ pub fn lacks(view: &UpgradeView<'_>, state: StageState) -> Option<StageFenceWait
 pub fn admit(view: &UpgradeView<'_>, state: StageState, reason: Reason) -> Option<Plan> {
     let access = view.record.stage.as_ref()?;
     if access.state == state {
-        return lacks(view, state).map(|why| view.wait(reason, why.to_string()));
+        return lacks(view, state).map(|why| view.wait(reason, why));
     }
     let last = |name: &DatabaseName| {
         let now = || view.stage.primary_facts()?.last_commit(name);
@@ -159,5 +142,5 @@ pub fn closes(view: &UpgradeView<'_>) -> Option<Plan> {
         is_ours && view.record.has_opened_stage() && view.observation.lasting < STAGE_FENCE_TIMEOUT;
     lacks(view, StageState::ReadOnly)
         .filter(|_| waits)
-        .map(|why| view.wait(Reason::RollingBack, why.to_string()))
+        .map(|why| view.wait(Reason::RollingBack, why))
 }

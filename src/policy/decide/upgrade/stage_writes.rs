@@ -33,7 +33,7 @@ fn written(view: &UpgradeView<'_>) -> Result<Option<String>, String> {
         return Ok(access.written.clone());
     }
     if let Some(why) = stage_fence::lacks(view, StageState::ReadOnly) {
-        return Err(why.to_string());
+        return Err(why);
     }
     let facts = view.stage.primary_facts().ok_or("its primary is unreachable")?;
     let mut found = Vec::new();
@@ -43,10 +43,8 @@ fn written(view: &UpgradeView<'_>) -> Result<Option<String>, String> {
             Writes::None => {}
             Writes::Last { lsn, .. } => {
                 let at = facts.logs.get(database).and_then(|log| log.written_at);
-                found.push(format!(
-                    "{database} (last at {})",
-                    at.map_or(format!("LSN {lsn}"), |at| utc(at / 1_000))
-                ));
+                let at = at.map_or(format!("LSN {lsn}"), |at| utc(at / 1_000));
+                found.push(format!("{database} (last at {at})"));
             }
             Writes::Gone => unknown = Some(format!("a backup has truncated the log of {database}")),
             Writes::Unread(why) => return Err(format!("cannot read the log of {database}: {why}")),
@@ -78,10 +76,8 @@ pub fn in_words(view: &UpgradeView<'_>) -> Option<String> {
 /// Records and announces the commits when they are found.
 pub fn record(view: &UpgradeView<'_>) -> Option<Plan> {
     let mut record = view.record.clone();
-    let access = record
-        .stage
-        .as_mut()
-        .filter(|access| access.written.is_none() && view.record.proven.is_empty())?;
+    let is_unproven = record.proven.is_empty();
+    let access = record.stage.as_mut().filter(|access| access.written.is_none() && is_unproven)?;
     access.written = Some(written(view).ok()??);
     Some(Plan::write(record, Reason::StageWritten, in_words(view)?).announce())
 }
@@ -92,7 +88,7 @@ pub fn keep(view: &UpgradeView<'_>) -> Option<Plan> {
     in_words(view).filter(|_| !may_go).map(|message| Plan::new(Reason::StageKept, message))
 }
 
-/// A consent that is older than the rows has been taken out of the spec, so the next one counts.
+/// Records that an outdated `spec.discardStageWrites` was unset, so that setting it again counts.
 pub fn forget_stale_discard(observation: &UpgradeObservation, record: &Record) -> Option<Plan> {
     let is_stale =
         record.stale_discard || record.stage.as_ref().is_some_and(|access| access.early_discard);

@@ -53,7 +53,8 @@ fn successor(
     // A clock that was set back would make any uptime long enough.
     let has_run = |facts: &LinkProbe| facts.server.uptime >= Some(observation.at - began);
     // A replica that is not connected says nothing about the primary's log.
-    let is_connected = |name| on_production.members().any(|(it, own)| it == name && own.connected);
+    let is_connected =
+        |name| on_production.members().any(|(member, own)| member == name && own.connected);
     let is_unbroken = observation.at >= record.since
         && (has_run(on_production)
             || production.answering().any(|(name, facts)| is_connected(name) && has_run(facts)));
@@ -79,13 +80,11 @@ pub fn prove(
     let mut proven = record.proven.clone();
     for (replica, facts) in &stage.facts {
         // A rehearsal's copy has the script's commits, and nothing else of its own.
-        let is_lent = record.open_rehearsal().is_some_and(|it| it.lent == *replica);
-        for database in record
-            .inputs
-            .databases
-            .iter()
-            .filter(|name| !is_lent && facts.databases.contains_key(*name))
-        {
+        if record.open_rehearsal().is_some_and(|rehearsal| rehearsal.lent == *replica) {
+            continue;
+        }
+        let databases = record.inputs.databases.iter();
+        for database in databases.filter(|name| facts.databases.contains_key(*name)) {
             if let Err(why) = proof(observation, record, facts, database) {
                 let message = Message::with_remedy(
                     format!("{replica} may have the only copy of some rows: {why}"),
@@ -96,10 +95,8 @@ pub fn prove(
             }
             let position = on_production.position(database);
             if position.fork.is_none() || position.lsn.is_none() {
-                return Some(Plan::new(
-                    Reason::Unreachable,
-                    format!("production reports no log position for {database}"),
-                ));
+                let message = format!("production reports no log position for {database}");
+                return Some(Plan::new(Reason::Unreachable, message));
             }
             if find(&proven, database).is_none() {
                 proven.push(position);

@@ -28,8 +28,10 @@ pub fn service(observation: &UpgradeObservation, slot: Slot) -> Option<Action> {
     let selector = selector(observation, observation.slot(slot))?;
     let is_due = observation.traffic.as_ref().is_none_or(|traffic| {
         // A selector that Quorate has set, too, stays when its owner stops applying it.
-        let is_shared =
-            traffic.selector_managers.as_ref().is_none_or(|it| it.contains(FIELD_MANAGER));
+        let is_shared = traffic
+            .selector_managers
+            .as_ref()
+            .is_none_or(|managers| managers.contains(FIELD_MANAGER));
         traffic.ours && !(traffic.selector == selector && is_shared)
     });
     is_due.then(|| Action::Lead { endpoint: endpoint.name.clone(), selector })
@@ -80,43 +82,44 @@ pub fn online(observation: &UpgradeObservation) -> Option<Slot> {
     Some(slot)
 }
 
-/// A Service of `spec.traffic` that Quorate may not route.
-#[derive(Debug, thiserror::Error)]
-pub enum TakenService {
-    #[error(
-        "spec.traffic.service exists and is not owned by this upgrade; to let Quorate set its \
-         selector, give it the label {OFFERED}=true; or choose another name"
-    )]
-    Traffic,
-    #[error(
-        "spec.traffic.database: Service {0} belongs to neither production nor the stage; choose \
-         another name, or delete it"
-    )]
-    Database(String),
+/// Says which Service of `spec.traffic` Quorate may not route.
+pub fn taken(observation: &UpgradeObservation) -> Option<String> {
+    if observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours) {
+        return Some(format!(
+            "spec.traffic.service exists and is not owned by this upgrade; to let Quorate set its \
+             selector, give it the label {OFFERED}=true; or choose another name"
+        ));
+    }
+    Some(format!(
+        "spec.traffic.database: Service {} belongs to neither production nor the stage; choose \
+         another name, or delete it",
+        foreign_database(observation)?
+    ))
 }
 
-pub fn taken(observation: &UpgradeObservation) -> Option<TakenService> {
-    let is_foreign = observation.traffic.as_ref().is_some_and(|traffic| !traffic.ours);
-    is_foreign.then_some(TakenService::Traffic).or_else(|| foreign_database(observation))
-}
-
-fn foreign_database(observation: &UpgradeObservation) -> Option<TakenService> {
+/// A Service of `spec.traffic.database` that belongs to neither group.
+fn foreign_database(observation: &UpgradeObservation) -> Option<String> {
     let names = observation.desired.database.as_ref()?.client_services();
     let is_foreign = |owner: &ServiceOwner| match owner {
         ServiceOwner::Nobody => false,
-        ServiceOwner::Group { name, .. } => observation.slots().all(|(_, it)| it.group != *name),
+        ServiceOwner::Group { name, .. } => {
+            observation.slots().all(|(_, slot)| slot.group != *name)
+        }
         ServiceOwner::Foreign => true,
     };
     let mut all = names.into_iter().zip(&observation.database.as_ref()?.owners);
-    all.find(|(_, owner)| is_foreign(owner)).map(|(name, _)| TakenService::Database(name))
+    all.find(|(_, owner)| is_foreign(owner)).map(|(name, _)| name)
 }
 
 /// Says which tools apply the selector of the users' own Service, and would route them back. kubectl
 /// does nothing unless a person asks it to.
 pub fn selector_conflict(observation: &UpgradeObservation) -> Option<String> {
     let managers = observation.traffic.as_ref()?.selector_managers.as_ref()?;
-    let tools =
-        list(managers.iter().filter(|it| *it != FIELD_MANAGER && !it.starts_with("kubectl")))?;
+    let tools = list(
+        managers
+            .iter()
+            .filter(|manager| *manager != FIELD_MANAGER && !manager.starts_with("kubectl")),
+    )?;
     Some(format!(
         "{tools} applies the selector of spec.traffic.service, and would undo the switch; remove \
          spec.selector from that Service's manifest, and Quorate sets it"
@@ -131,14 +134,14 @@ pub fn fill_selector(observation: &UpgradeObservation) -> Option<Action> {
     let slot = if is_switched { Slot::Stage } else { Slot::Production };
     let group = observation.slot(slot).found.as_ref()?;
     let is_online = group.role != Some(GroupRole::Retired)
-        && group.upgrade.as_ref().is_none_or(|claim| claim.uid == observation.desired.uid);
+        && group.other_claim(&observation.desired.uid).is_none();
     let is_empty = traffic.selector_managers.is_some() && traffic.selector.is_empty();
     service(observation, slot).filter(|_| is_empty && is_online)
 }
 
 /// The checks of Preflight.
 pub fn problems(observation: &UpgradeObservation) -> Vec<String> {
-    let taken = taken(observation).map(|it| Check::TrafficServiceTaken.says(it));
+    let taken = taken(observation).map(|why| Check::TrafficServiceTaken.says(why));
     let groups = observation.production.found.as_ref().zip(observation.stage.found.as_ref());
     let of_name = groups.and_then(|(production, stage)| {
         other_name(observation.desired.database.as_ref(), production, stage)
@@ -155,9 +158,10 @@ pub fn switch_problem(observation: &UpgradeObservation) -> Option<String> {
 
 /// Says that the users' own Service leads to a port of the old version that the new one lacks.
 pub fn closed_port(observation: &UpgradeObservation) -> Option<String> {
-    let traffic = observation.traffic.as_ref().filter(|it| it.selector_managers.is_some())?;
+    let traffic =
+        observation.traffic.as_ref().filter(|traffic| traffic.selector_managers.is_some())?;
     let old = observation.production.endpoint.as_ref()?;
-    let new = observation.stage.endpoint.as_ref().filter(|it| it.pods > 0)?;
+    let new = observation.stage.endpoint.as_ref().filter(|endpoint| endpoint.pods > 0)?;
     let open = list(&new.ports)?;
     let closed = list(&(&traffic.numbered_ports & &old.ports) - &new.ports)?;
     Some(Check::PortDiffers.says(format_args!(
@@ -207,11 +211,8 @@ fn other_name(
     production: &Participant,
     stage: &Participant,
 ) -> Option<String> {
-    if let Some(traffic_name) = production
-        .objects
-        .traffic_name
-        .as_ref()
-        .filter(|traffic_name| Some(*traffic_name) != wanted)
+    if let Some(traffic_name) = &production.objects.traffic_name
+        && Some(traffic_name) != wanted
     {
         return Some(format!(
             "clients reach {} as {traffic_name}, and would stay there; create the upgrade with \
@@ -221,7 +222,8 @@ fn other_name(
     }
     let old = &production.name;
     let new = &stage.name;
-    match (wanted, stage.objects.stage_of.as_ref().and_then(|it| it.database.as_ref())) {
+    match (wanted, stage.objects.stage_of.as_ref().and_then(|stage_of| stage_of.database.as_ref()))
+    {
         (Some(wanted), None) => Some(format!(
             "{new} needs production's CA and a certificate for {wanted}-rw; set its spec.stageOf \
              to {{group: {old}, database: {wanted}}}"

@@ -82,12 +82,8 @@ pub fn problem(observation: &UpgradeObservation) -> Option<String> {
     if production.twin.is_some() != stage.twin.is_some() {
         let [with, without] =
             if stage.twin.is_some() { [stage, production] } else { [production, stage] };
-        let with = &with.name;
-        let without = &without.name;
-        return Some(
-            Check::TwinMissing
-                .says(format_args!("{with} has a twin, and {without} has none; give it one")),
-        );
+        let why = format!("{} has a twin, and {} has none; give it one", with.name, without.name);
+        return Some(Check::TwinMissing.says(why));
     }
     let ScriptFacts::Ready(script) = &observation.script else { return None };
     Some(Check::TwinNotReady.says(unready(observation, heard(observation)?, script)?))
@@ -176,7 +172,8 @@ pub fn switched_by_twin(observation: &UpgradeObservation, record: &Record) -> Op
         heard(observation)?.ok().filter(|there| there.switched && there.token == record.token())?;
     // After a way back, the other region may just not have heard of it yet.
     let is_new = !record.cutover.has_switched()
-        || !record.is_switched() && observation.stage.found.as_ref().is_some_and(|it| !it.leads());
+        || !record.is_switched()
+            && observation.stage.found.as_ref().is_some_and(|stage| !stage.leads());
     let (window, barrier) = record.cutover.terminated().filter(|_| is_new)?;
     let cutover = Cutover::Switched(window, Barrier { superseded: false, ..barrier });
     let mut record = Record {
@@ -208,9 +205,8 @@ pub fn was_switched_by_twin(view: &UpgradeView<'_>) -> bool {
 pub fn shuts_out(view: &UpgradeView<'_>) -> Option<Plan> {
     let (primary, _) = view.production.primary().filter(|_| was_switched_by_twin(view))?;
     if view.without_fence(FenceState::Kept).contains(&primary.as_str()) {
-        return Some(
-            view.wait(Reason::Switching, format!("waiting for the logon trigger on {primary}")),
-        );
+        let message = format!("waiting for the logon trigger on {primary}");
+        return Some(view.wait(Reason::Switching, message));
     }
     let (message, kill) = sessions::kill_writers(view, view.production)?;
     Some(view.wait(Reason::Switching, message).wave([kill]))
@@ -219,7 +215,10 @@ pub fn shuts_out(view: &UpgradeView<'_>) -> Option<Plan> {
 /// Ends the attempt if a person has made a twin the leader.
 pub fn lost(view: &UpgradeView<'_>) -> Option<Plan> {
     let lost = |group: &Participant| {
-        Some(format!("{} was made the leader", group.twin.as_ref().filter(|it| !it.leads)?.name))
+        Some(format!(
+            "{} was made the leader",
+            group.twin.as_ref().filter(|twin| !twin.leads)?.name
+        ))
     };
     if view.record.is_switched() {
         return None;

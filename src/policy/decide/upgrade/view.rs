@@ -2,7 +2,7 @@
 
 use super::{
     Action, Instance, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeObservation,
-    UpgradeStep, observation::Participant,
+    UpgradeStep, observation::Participant, rehearsal::Rehearsal,
 };
 use crate::{
     decide::distributed,
@@ -82,6 +82,12 @@ impl<'a> UpgradeView<'a> {
         Plan::write(self.record_in(step), reason, message)
     }
 
+    /// Records a change of the rehearsal.
+    pub fn note_rehearsal(&self, rehearsal: Rehearsal, message: impl Into<Message>) -> Plan {
+        let record = Record { rehearsal: Some(rehearsal), ..self.record.clone() };
+        Plan::write(record, Reason::Rehearsing, message)
+    }
+
     /// How a person approves a step in the spec.
     pub fn ask(&self, step: Approval) -> String {
         let add = format!("add {step} to spec.approved");
@@ -124,17 +130,13 @@ impl<'a> UpgradeView<'a> {
         Action::claim(slot, self.observation.desired.claim(slot, fence))
     }
 
-    /// The claim with which the stage takes part in this attempt.
-    fn stage_claim_at_first(&self) -> ActiveUpgrade {
-        let restores = !self.record.inputs.transport.is_link();
-        ActiveUpgrade { restores, ..self.observation.desired.claim(Slot::Stage, None) }
-    }
-
     /// Makes the stage take part, with this replica lent to a rehearsal. `None`: its group has that
     /// claim already.
     pub fn claim_stage(&self, lent: Option<ReplicaName>) -> Option<Action> {
         let stage_fence = lent.is_some().then(|| self.stage_fence(StageState::Closed));
-        let active = ActiveUpgrade { lent, stage_fence, ..self.stage_claim_at_first() };
+        let restores = !self.record.inputs.transport.is_link();
+        let first = self.observation.desired.claim(Slot::Stage, None);
+        let active = ActiveUpgrade { lent, stage_fence, restores, ..first };
         (self.stage.upgrade.as_ref() != Some(&active)).then(|| Action::claim(Slot::Stage, active))
     }
 
@@ -174,12 +176,9 @@ impl<'a> UpgradeView<'a> {
         if state == FenceState::Kept {
             return crate::decide::maintain::fence::permanent();
         }
-        let own = LoginName::new(twin::LOGIN).ok().into_iter();
-        Fence {
-            state,
-            until,
-            allowed: own.chain(self.observation.desired.allowed.clone()).collect(),
-        }
+        let mut allowed = BTreeSet::from_iter(self.observation.desired.allowed.clone());
+        allowed.extend(LoginName::new(twin::LOGIN).ok());
+        Fence { state, until, allowed }
     }
 
     /// Whether production's group was already asked for exactly this fence.

@@ -24,20 +24,18 @@ pub fn sequence_in<'a>(
 ) -> Result<Vec<(&'a Folder, &'a str)>, Vec<String>> {
     let undoing = folders.keys().filter(|folder| folder.iter().any(|name| has_undo_word(name)));
     let faults: Vec<_> = undoing
-        .map(|it| format!("the name of folder {} says that its files may undo others", path(it)))
+        .map(|folder| {
+            format!("the name of folder {} says that its files may undo others", path(folder))
+        })
         .collect();
     if !faults.is_empty() {
         return Err(faults);
     }
     let mut sorted: Vec<(&Folder, Vec<&str>)> = Vec::new();
     for (folder, names) in folders {
-        let in_folder = |faults: Vec<String>| {
-            faults
-                .iter()
-                .map(|fault| format!("in folder {}, {fault}", path(folder)))
-                .collect::<Vec<_>>()
-        };
-        let names = sequence(names).map_err(in_folder)?;
+        let in_folder = |fault| format!("in folder {}, {fault}", path(folder));
+        let names =
+            sequence(names).map_err(|faults| Vec::from_iter(faults.into_iter().map(in_folder)))?;
         let mut place = 0;
         for (other, _) in &sorted {
             let is_after = is_before(other, folder).ok_or_else(|| {

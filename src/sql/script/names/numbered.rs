@@ -67,7 +67,7 @@ fn doubt(name: &str, same_version: Option<&[&str]>) -> Option<String> {
     let is_deployment = leading_version(name).is_none()
         && ["predeploy", "postdeploy"]
             .iter()
-            .any(|it| joined.trim_start_matches("script").starts_with(it));
+            .any(|phase| joined.trim_start_matches("script").starts_with(phase));
     if is_deployment && phase(name) == DeploymentPhase::Main {
         return Some(format!("it may be meant to run before or after all others: {LIST}"));
     }
@@ -88,7 +88,7 @@ pub fn has_undo_word(name: &str) -> bool {
     let words = words(name);
     // `RollBack` is two words.
     let pairs = words.windows(2).map(<[String]>::concat);
-    pairs.chain(words.iter().cloned()).any(|it| UNDO_WORDS.contains(&it.as_str()))
+    pairs.chain(words.iter().cloned()).any(|word| UNDO_WORDS.contains(&word.as_str()))
 }
 
 /// The text with which all names begin.
@@ -130,7 +130,11 @@ fn words(stem: &str) -> Vec<String> {
 }
 
 fn leading_version(name: &str) -> Option<Vec<Number>> {
-    pieces(stem(name)).into_iter().next().map(|(_, version)| version).filter(|it| !it.is_empty())
+    pieces(stem(name))
+        .into_iter()
+        .next()
+        .map(|(_, version)| version)
+        .filter(|version| !version.is_empty())
 }
 
 fn phase(name: &str) -> DeploymentPhase {
@@ -166,8 +170,9 @@ fn pieces(stem: &str) -> Vec<Piece> {
 /// Whether the first name also comes first as text, once its numbers have the same width.
 fn is_agreed(first: &str, second: &str) -> bool {
     // `2024-12-01` would come before `20240101`.
-    let has_year = leading_version(first)
-        .is_some_and(|it| matches!(it.as_slice(), [(4, year), _, ..] if year.starts_with("20")));
+    let has_year = leading_version(first).is_some_and(
+        |version| matches!(version.as_slice(), [(4, year), _, ..] if year.starts_with("20")),
+    );
     let mixes_dates = has_year && is_timestamp(second);
     !mixes_dates && (padded(first) < padded(second) || first.eq_ignore_ascii_case(second))
 }

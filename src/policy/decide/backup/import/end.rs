@@ -26,18 +26,22 @@ pub fn result(state: &ImportObservation, replicas: Vec<String>) -> Option<(JobRe
         let end = state.furthest(name)?;
         let (complete, others): (Vec<_>, Vec<_>) = state.copies(name).partition(|(_, copy)| {
             matches!(copy.activity, Activity::Idle)
-                && copy.point.as_ref().is_some_and(|it| it.lsn == end.lsn && it.fork == end.fork)
+                && copy
+                    .point
+                    .as_ref()
+                    .is_some_and(|point| point.lsn == end.lsn && point.fork == end.fork)
         });
-        is_one_late |= others
-            .iter()
-            .any(|(_, it)| !matches!(it.activity, Activity::Unreachable(_) | Activity::Failed(_)));
-        done.copies.retain(|replica| complete.iter().any(|(it, _)| *it == replica));
+        is_one_late |= others.iter().any(|(_, copy)| {
+            !matches!(copy.activity, Activity::Unreachable(_) | Activity::Failed(_))
+        });
+        done.copies.retain(|replica| complete.iter().any(|(copied, _)| *copied == replica));
         done.moment = done.moment.min(second(last.finished));
         done.tail_log &= state.backups(name).tail(end).is_some();
-        done.bytes += complete.iter().map(|(_, it)| it.bytes).max()?;
-        done.seconds += complete.iter().map(|(_, it)| it.took).max()?.as_secs();
+        done.bytes += complete.iter().map(|(_, copy)| copy.bytes).max()?;
+        done.seconds += complete.iter().map(|(_, copy)| copy.took).max()?.as_secs();
     }
-    let synchronous = order.synchronous.iter().filter(|it| done.copies.contains(&it.to_string()));
+    let synchronous =
+        order.synchronous.iter().filter(|name| done.copies.contains(&name.to_string()));
     (synchronous.count() >= order.needed).then_some((done, is_one_late))
 }
 
@@ -70,7 +74,7 @@ pub fn last_backup<'a>(
     }
     // The source was restored or re-created, and no tail will ever fit the copies.
     let is_replaced =
-        backups.foreign.iter().any(|it| it.server == last.server && it.finished > last.finished);
+        backups.foreign.iter().any(|set| set.server == last.server && set.finished > last.finished);
     if !is_proven
         && (last.is_tail || is_replaced || cutover == CutoverMode::Now)
         && let Some(problem) = backups.ambiguity()

@@ -40,12 +40,17 @@ pub(super) fn job(observation: &Observation) -> Option<Job> {
     let group = &observation.group;
     let synchronous = group.replicas.iter().filter(|(_, mode)| **mode == Mode::Synchronous);
     // A `Now` that came with the manifest may be as old as the files.
-    let has_waited =
-        observation.record.as_ref().is_some_and(|it| it.awaited_tail.as_ref() == Some(&group.uid));
+    let has_waited = observation
+        .record
+        .as_ref()
+        .is_some_and(|record| record.awaited_tail.as_ref() == Some(&group.uid));
     let is_ordered = from.cutover == CutoverMode::Now && has_waited;
     let order = ImportOrder {
         not_before: observation.created.filter(|_| from.cutover == CutoverMode::TailLog).map(Time),
-        own_store: observation.backup_spec().filter(|_| !is_ordered).map(|it| it.store.clone()),
+        own_store: observation
+            .backup_spec()
+            .filter(|_| !is_ordered)
+            .map(|backup| backup.store.clone()),
         databases: databases(observation).cloned().collect(),
         cutover: from.cutover,
         synchronous: synchronous.map(|(name, _)| name.clone()).collect(),
@@ -101,28 +106,33 @@ pub(super) fn state(observation: &Observation, job: &Job) -> Result<(Reason, Mes
         return Err(Problem::new(BackupFault::StoreRefused, wrong.clone()));
     }
     let facts = jobs::facts(observation, job);
-    if let Some(JobState::Ended(JobOutcome::Failed(problem))) = facts.map(|it| &it.state) {
+    if let Some(JobState::Ended(JobOutcome::Failed(problem))) = facts.map(|job| &job.state) {
         return Err(problem.clone());
     }
     let current =
         |name| Some((name, report(observation, name).filter(|_| is_fresh(observation, name))?));
     let Some(all) = databases(observation).map(current).collect::<Option<Vec<_>>>() else {
         let failure = observation.backups.restore_failure.as_ref();
-        if let Some(failure) = failure.filter(|it| it.id == job.id && !it.is_retried) {
+        if let Some(failure) = failure.filter(|failure| failure.id == job.id && !failure.is_retried)
+        {
             return Err(failure.problem.clone());
         }
         let message = format!("no progress is reported; {}", jobs::in_words(observation, job));
         return Ok((Reason::Restoring, message.into()));
     };
-    let problems = all.iter().filter_map(|(name, (_, it))| Some((name, it.problem.as_ref()?)));
-    if let Some((name, Problem { cause, message, .. })) = problems.min_by_key(|(_, it)| it.cause) {
+    let problems =
+        all.iter().filter_map(|(name, (_, report))| Some((name, report.problem.as_ref()?)));
+    if let Some((name, Problem { cause, message, .. })) =
+        problems.min_by_key(|(_, problem)| problem.cause)
+    {
         return Err(Problem::new(
             *cause,
-            message.clone().map_cause(|cause| format!("{name}: {cause:.900}")),
+            message.clone().map_cause(|why| format!("{name}: {why:.900}")),
         ));
     }
-    let are_following = all.iter().all(|(_, (_, it))| it.is_following);
-    let lines: Vec<_> = all.iter().map(|(name, (it, _))| format!("{name}: {it:.900}")).collect();
+    let are_following = all.iter().all(|(_, (_, report))| report.is_following);
+    let lines: Vec<_> =
+        all.iter().map(|(name, (progress, _))| format!("{name}: {progress:.900}")).collect();
     let reason = if are_following { Reason::Following } else { Reason::Restoring };
     Ok((reason, format!("{:.4000}", lines.join("; ")).into()))
 }

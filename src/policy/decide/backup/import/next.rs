@@ -46,8 +46,8 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
     let cutover = state.order.cutover;
     let refused = refusals(state, name, copy);
     let unless_refused = |sets: Vec<&BackupSet>| {
-        let mut data = sets.iter().filter(|it| it.kind != BackupKind::Log);
-        match data.find_map(|it| refused.get(&*it.id)) {
+        let mut data = sets.iter().filter(|set| set.kind != BackupKind::Log);
+        match data.find_map(|set| refused.get(&*set.id)) {
             Some(refused) => Err(refused.problem.clone()),
             None => Ok(sets.into_iter().take(MAX_BACKUPS_PER_TURN).cloned().collect()),
         }
@@ -62,14 +62,12 @@ pub fn next(state: &ImportObservation, name: &DatabaseName, copy: &CopyState) ->
         return NextBackups { sets: unless_refused(chain.sets), stuck_since: copy.stuck_since };
     }
 
-    let first_refusal = refused.values().min_by_key(|it| it.until);
-    let gap = first_refusal.map(|it| it.problem.clone()).or_else(|| backups.gap(point));
+    let first_refusal = refused.values().min_by_key(|refusal| refusal.until);
+    let gap = first_refusal.map(|refusal| refusal.problem.clone()).or_else(|| backups.gap(point));
     let stuck_since = copy.stuck_since.filter(|_| gap.is_some());
     if !state.knows_all(name) {
-        return NextBackups {
-            sets: gap.filter(|_| stuck_since.is_some()).map_or(Ok(vec![]), Err),
-            stuck_since,
-        };
+        let sets = gap.filter(|_| stuck_since.is_some()).map_or(Ok(vec![]), Err);
+        return NextBackups { sets, stuck_since };
     }
     if !backups.is_source_of(point) {
         return NextBackups { sets: Err(backups.why_not_source()), stuck_since };

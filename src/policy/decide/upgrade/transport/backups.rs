@@ -2,7 +2,7 @@
 //! (docs/design/upgrades.md, "A stage that follows log backups").
 
 use super::{
-    interface::{CopyProgress, Judge, NotOpen, Transport},
+    interface::{CopyProgress, Judge, NotPassed, Transport},
     job, requirements,
     restored::{self, Opening},
 };
@@ -62,11 +62,13 @@ impl Transport for RestoredBackups {
         let replicas = rest.stage.found.iter_mut().flat_map(|stage| &mut stage.facts);
         for (replica, facts) in replicas {
             let kept = facts.databases.extract_if(.., |name, _| {
-                on_production.is_some_and(|it| it.copy(name).is_some())
-                    && job::report(observation, replica, name).is_some_and(|it| it.is_untouched)
+                on_production.is_some_and(|primary| primary.copy(name).is_some())
+                    && job::report(observation, replica, name)
+                        .is_some_and(|report| report.is_untouched)
             });
             let bytes: i64 = kept.filter_map(|(_, copy)| copy.bytes).sum();
-            facts.server.free_bytes = facts.server.free_bytes.map(|it| it.saturating_add(bytes));
+            facts.server.free_bytes =
+                facts.server.free_bytes.map(|free| free.saturating_add(bytes));
         }
         Cow::Owned(rest)
     }
@@ -78,7 +80,7 @@ impl Transport for RestoredBackups {
     fn failure(&self, view: &UpgradeView<'_>) -> Option<Plan> {
         // The Job fails for a database that has left production's group.
         let present = view.production.primary().map(|_| view.production.group_databases());
-        if let Some(databases) = present.filter(|it| !it.is_superset(view.databases())) {
+        if let Some(databases) = present.filter(|present| !present.is_superset(view.databases())) {
             let inputs = Inputs { databases, ..view.record.inputs.clone() };
             let record = Record { inputs, ..view.record.clone() };
             return Some(Plan::write(record, Reason::Seeding, "production's databases changed"));
@@ -105,7 +107,8 @@ impl Transport for RestoredBackups {
         let reports = replicas.map(|replica| job::report(observation, replica, database));
         let reports: Option<Vec<_>> =
             reports.map(|report| report.filter(job::CopyReport::is_fresh)).collect();
-        let Some(reports) = reports.filter(|all| all.iter().any(|it| it.is_untouched)) else {
+        let Some(reports) = reports.filter(|all| all.iter().any(|report| report.is_untouched))
+        else {
             return CopyProgress::default();
         };
         let late = reports.iter().find(|report| !report.is_following());
@@ -126,7 +129,8 @@ impl Transport for RestoredBackups {
                 && report.age <= MAX_STARTING_REPORT_AGE
                 && (report.transfer.is_current || view.observation.desired.is_immediate)
         };
-        let (replica, name, _) = job::copies(view).find(|(.., it)| !it.is_some_and(is_ready))?;
+        let (replica, name, _) =
+            job::copies(view).find(|(.., report)| !report.is_some_and(is_ready))?;
         let message = format!(
             "taking log backups until the stage is within seconds of production; {name} on \
              {replica} is not yet"
@@ -135,7 +139,10 @@ impl Transport for RestoredBackups {
     }
 
     fn lost_stage(&self, view: &UpgradeView<'_>) -> Option<Plan> {
-        view.observation.transfer.as_ref().filter(|it| it.stage_down_for >= FAULT_GRACE_PERIOD)?;
+        view.observation
+            .transfer
+            .as_ref()
+            .filter(|transfer| transfer.stage_down_for >= FAULT_GRACE_PERIOD)?;
         Some(give_up(view, Reason::StageLost, view.stage.why_down()?))
     }
 
@@ -147,8 +154,8 @@ impl Transport for RestoredBackups {
             return Err(waits("writing the barrier").wave(marks));
         }
         let Some(tails) = job::tails(view, TransferMode::Cutover) else {
-            if let Some((replica, name, _)) =
-                job::copies(view).find(|(.., report)| report.is_some_and(|it| !it.is_following()))
+            if let Some((replica, name, _)) = job::copies(view)
+                .find(|(.., report)| report.is_some_and(|report| !report.is_following()))
             {
                 let message = format!("{name} on {replica} has to be restored again");
                 return Err(give_up(view, Reason::StageLost, message));
@@ -162,9 +169,10 @@ impl Transport for RestoredBackups {
         };
         let ends = tails.into_iter().map(|(name, tail)| (name, tail.end)).collect();
         let barrier = Barrier { last_commits: ends, superseded: false };
-        let broken = view.production.primary_facts().and_then(|it| self.broken_log(it, &barrier));
-        let is_settled =
-            job::copies(view).any(|(.., it)| it.is_some_and(|it| it.age >= PROBE_LAG_MARGIN));
+        let broken =
+            view.production.primary_facts().and_then(|facts| self.broken_log(facts, &barrier));
+        let is_settled = job::copies(view)
+            .any(|(.., it)| it.is_some_and(|report| report.age >= PROBE_LAG_MARGIN));
         match broken {
             None => Ok(barrier.last_commits),
             Some(why) if is_settled => Err(give_up(view, Reason::LateCommit, why)),
@@ -182,8 +190,8 @@ impl Transport for RestoredBackups {
     /// Whatever was committed after the tail is in the log only until the next log backup.
     fn broken_log(&self, on_production: &LinkProbe, barrier: &Barrier) -> Option<String> {
         let mut ends = barrier.last_commits.iter();
-        let (name, _) =
-            ends.find(|(name, end)| on_production.backed_up(name).is_some_and(|it| it != **end))?;
+        let (name, _) = ends
+            .find(|(name, end)| on_production.backed_up(name).is_some_and(|last| last != **end))?;
         Some(format!(
             "cannot rule out writes to {name}: its last log backup is not the one that the stage \
              has, because production has failed over or another tool has taken one"
@@ -200,30 +208,29 @@ impl Transport for RestoredBackups {
         view: &UpgradeView<'_>,
         rehearsal: &Rehearsal,
         mark: &str,
-    ) -> Result<(), NotOpen> {
+    ) -> Result<(), NotPassed> {
         let waits = |message: &str| view.wait(Reason::Rehearsing, message);
         if rehearsal.tail.is_some() {
             return match restored::open(view, mark, None) {
                 None => Ok(()),
-                Some(Opening::Fails(_, why)) => Err(NotOpen::Fails(why)),
+                Some(Opening::Fails(_, why)) => Err(NotPassed::Fails(why)),
                 Some(Opening::Goes(message, steps)) => {
                     // The time of this counts for the prediction.
                     let is_whole = view.stage.silent().is_empty();
                     let pause =
                         if is_whole { NEW_STEP_POLL_INTERVAL } else { READ_ONLY_POLL_INTERVAL };
-                    Err(NotOpen::Waits(waits(&message).wave(steps).recheck(pause)))
+                    Err(NotPassed::Waits(waits(&message).wave(steps).recheck(pause)))
                 }
             };
         }
         let Some(tails) = job::tails(view, TransferMode::Rehearsal) else {
             let usual = || waits("restoring production's newest log");
-            return Err(NotOpen::Waits(self.failure(view).unwrap_or_else(usual)));
+            return Err(NotPassed::Waits(self.failure(view).unwrap_or_else(usual)));
         };
         let took = tails.values().map(|tail| tail.took).max().unwrap_or_default();
         let tail = Some(RestoredTail { at: view.observation.at, took });
-        let rehearsal = Some(Rehearsal { tail, ..rehearsal.clone() });
-        let record = Record { rehearsal, ..view.record.clone() };
-        Err(NotOpen::Waits(Plan::write(record, Reason::Rehearsing, "recovering the copies")))
+        let rehearsal = Rehearsal { tail, ..rehearsal.clone() };
+        Err(NotPassed::Waits(view.note_rehearsal(rehearsal, "recovering the copies")))
     }
 
     /// The stage stays closed until none is left. The Job then restores them again.
@@ -233,22 +240,21 @@ impl Transport for RestoredBackups {
         _lent: &ReplicaName,
         stops: Vec<Action>,
     ) -> Option<Plan> {
-        let rehearsal = view.record.open_rehearsal().filter(|it| it.tail.is_some())?;
+        let rehearsal =
+            view.record.open_rehearsal().filter(|rehearsal| rehearsal.tail.is_some())?;
         let judge = |facts: &LinkProbe, name: &DatabaseName| {
             let production = view.production.name.as_str();
             superseded(facts.position(name), production, Successor::Vouched(ONLY_BACKUPS))
         };
         let drops = restored::drops(view.observation, view.stage, view.databases(), &judge);
-        let has_copy =
-            |facts: &LinkProbe| view.databases().iter().any(|it| facts.databases.contains_key(it));
+        let has_copy = |facts: &LinkProbe| {
+            view.databases().iter().any(|name| facts.databases.contains_key(name))
+        };
         let left =
-            view.stage.with_data().filter(|it| view.stage.facts.get(*it).is_none_or(has_copy));
+            view.stage.with_data().filter(|name| view.stage.facts.get(*name).is_none_or(has_copy));
         let Some(left) = list(left) else {
-            let rehearsal = Some(Rehearsal { tail: None, ..rehearsal.clone() });
-            let record = Record { rehearsal, ..view.record.clone() };
-            return Some(
-                Plan::write(record, Reason::Rehearsing, "restoring the copies again").wave(stops),
-            );
+            let rehearsal = Rehearsal { tail: None, ..rehearsal.clone() };
+            return Some(view.note_rehearsal(rehearsal, "restoring the copies again").wave(stops));
         };
         let hindrance = match drops.is_empty() {
             true => {

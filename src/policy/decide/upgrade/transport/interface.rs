@@ -19,8 +19,8 @@ use std::{borrow::Cow, collections::BTreeMap};
 /// Whether the copy on one instance may be dropped.
 pub type Judge<'a> = dyn Fn(&LinkProbe, &DatabaseName) -> Result<Proof, KeptCopy> + 'a;
 
-/// Why a rehearsal has no open copies yet.
-pub enum NotOpen {
+/// Why a part of a step is not done: it waits with this plan, or has failed with this message.
+pub enum NotPassed {
     Waits(Plan),
     Fails(String),
 }
@@ -119,7 +119,7 @@ pub trait Transport: Sync {
         view: &UpgradeView<'_>,
         rehearsal: &Rehearsal,
         mark: &str,
-    ) -> Result<(), NotOpen>;
+    ) -> Result<(), NotPassed>;
 
     /// Drops those copies. `stops` end the script, and come first.
     fn drop_rehearsed(

@@ -49,7 +49,7 @@ pub fn report<'a>(
     let BackupReport::Restoring { progress, .. } = report else { return None };
     let facts = observation.stage.found.as_ref()?.facts.get(replica)?;
     let copy = facts.databases.get(database);
-    let is_restoring = copy.is_some_and(|it| it.state == RESTORING && it.group.is_none());
+    let is_restoring = copy.is_some_and(|copy| copy.state == RESTORING && copy.group.is_none());
     Some(CopyReport {
         transfer: report.transfer()?,
         progress,
@@ -82,7 +82,7 @@ impl CopyReport<'_> {
 /// The Job for this mode. It is another one for each attempt and each rehearsal, and when something
 /// changes that its pod was given.
 pub fn transfer(view: &UpgradeView<'_>, mode: TransferMode) -> Transfer {
-    let rehearsal = view.record.rehearsal.as_ref().map(|it| it.at);
+    let rehearsal = view.record.rehearsal.as_ref().map(|rehearsal| rehearsal.at);
     let objects = &view.production.objects;
     let given = serde_json::json!([
         mode,
@@ -107,7 +107,10 @@ pub fn tails(view: &UpgradeView<'_>, mode: TransferMode) -> Option<BTreeMap<Data
     let id = transfer(view, mode).id;
     let mut tails = BTreeMap::new();
     for (replica, name, report) in copies(view) {
-        let tail = report.filter(|it| it.is_untouched && it.transfer.job == id)?.transfer.tail?;
+        let tail = report
+            .filter(|report| report.is_untouched && report.transfer.job == id)?
+            .transfer
+            .tail?;
         let end = view.stage.facts.get(replica)?.position(name).lsn?;
         if end != tail.end || tails.entry(name.clone()).or_insert(tail).end != end {
             return None;
@@ -141,9 +144,9 @@ fn wanted(view: &UpgradeView<'_>, plan: &Plan) -> Option<TransferMode> {
 fn is_about_to_fence(view: &UpgradeView<'_>, plan: &Plan) -> bool {
     let id = transfer(view, TransferMode::Cutover).id;
     let is_young =
-        present(view).is_some_and(|it| it.id == id && it.lasting < CUTOVER_JOB_GRACE_PERIOD);
+        present(view).is_some_and(|job| job.id == id && job.lasting < CUTOVER_JOB_GRACE_PERIOD);
     view.record.is_starting()
-        && copies(view).all(|(.., report)| report.is_none_or(|it| it.is_following()))
+        && copies(view).all(|(.., report)| report.is_none_or(|report| report.is_following()))
         && (is_young || matches!(plan.reason, Reason::Starting | Reason::Fencing))
 }
 
@@ -171,39 +174,35 @@ pub fn problem(view: &UpgradeView<'_>) -> Option<Message> {
     let facts = view.observation.transfer.as_ref()?;
     let name = format!("Job {}-transfer", view.observation.desired.name);
     let mut failing = facts.failing.iter();
-    if let Some(refusal) = failing.find(|it| it.work == Some(Work::StartJob(JobKind::Restore))) {
+    if let Some(refusal) =
+        failing.find(|failing| failing.work == Some(Work::StartJob(JobKind::Restore)))
+    {
         return Some(format!("{name} cannot be created: {}", refusal.short()).into());
     }
     let job = present(view)?;
     let is_late = job.lasting >= JOB_START_GRACE_PERIOD;
     match &job.state {
         JobState::Ended(JobOutcome::Failed(problem)) => {
-            return Some(
-                problem.message.clone().prefixed(format!("{name} has failed, and is repeated: ")),
-            );
+            let why = problem.message.clone();
+            return Some(why.prefixed(format!("{name} has failed, and is repeated: ")));
         }
         JobState::Runs(why) if !why.is_empty() => {
-            return is_late
-                .then(|| format!("the pod of {name} is not running: {why}"))
-                .map(Message::from);
+            return is_late.then(|| format!("the pod of {name} is not running: {why}").into());
         }
         JobState::Ended(_) => return None,
         JobState::Runs(_) => {}
     }
-    let is_readable = |replica: &ReplicaName| facts.reports.contains_key(replica);
-    copies(view).filter(|(replica, ..)| is_readable(replica)).find_map(
-        |(replica, database, report)| match report
-            .filter(|it| it.is_fresh() && it.transfer.job == job.id)
-        {
-            Some(report) => Some(
-                report.transfer.problem.clone()?.prefixed(format!("{database} on {replica}: ")),
-            ),
+    let mut readable = copies(view).filter(|(replica, ..)| facts.reports.contains_key(*replica));
+    readable.find_map(|(replica, database, report)| {
+        let copy = format!("{database} on {replica}");
+        match report.filter(|report| report.is_fresh() && report.transfer.job == job.id) {
+            Some(report) => Some(report.transfer.problem.clone()?.prefixed(format!("{copy}: "))),
             None => (job.lasting >= MAX_REPORT_AGE).then(|| {
                 Message::with_remedy(
-                    format!("{name} does not report on {database} on {replica}"),
+                    format!("{name} does not report on {copy}"),
                     "see its log; if that replica has another database of this name, drop it",
                 )
             }),
-        },
-    )
+        }
+    })
 }

@@ -20,12 +20,13 @@ use std::collections::BTreeSet;
 pub fn take_out(view: &UpgradeView<'_>, lent: &ReplicaName, mark: &str) -> Option<Plan> {
     let facts = view.stage.facts.get(lent);
     let is_out =
-        |name: &&DatabaseName| facts.is_some_and(|it| it.has_mark(name, Mark::Stage, mark));
+        |name: &&DatabaseName| facts.is_some_and(|facts| facts.has_mark(name, Mark::Stage, mark));
     let take_out = |database: &DatabaseName| {
         let step = LinkStep::TakeOutCopy { database: database.clone(), mark: mark.into() };
         sql(view.stage, lent, step)
     };
-    let steps: Vec<_> = view.databases().iter().filter(|it| !is_out(it)).map(take_out).collect();
+    let steps: Vec<_> =
+        view.databases().iter().filter(|name| !is_out(name)).map(take_out).collect();
     let message = format!("detaching and recovering the copies on {lent}");
     (!steps.is_empty()).then(|| view.wait(Reason::Rehearsing, message).wave(steps))
 }
@@ -63,21 +64,14 @@ pub fn drops(
 ) -> Vec<Action> {
     let Some(facts) = stage.facts.get(lent) else { return Vec::new() };
     let is_out = |name: &&DatabaseName| {
-        let arrives = facts
-            .seedings
-            .iter()
-            .any(|it| it.database.as_ref() == Some(*name) && it.state == "SEEDING");
-        !arrives
-            && facts
-                .databases
-                .get(*name)
-                .is_some_and(|copy| copy.group.is_none() && (all || copy.state != RESTORING))
+        let mut seedings = facts.seedings.iter().filter(|seeding| seeding.state == "SEEDING");
+        let arrives = seedings.any(|seeding| seeding.database.as_ref() == Some(*name));
+        let outside = facts.databases.get(*name).filter(|copy| copy.group.is_none());
+        !arrives && outside.is_some_and(|copy| all || copy.state != RESTORING)
     };
     let drop = |database: &DatabaseName| {
-        let mark = facts
-            .marks(database)
-            .and_then(|marks| marks.stage.clone())
-            .filter(|it| it.ends_with("/rehearsal"));
+        let mark = facts.marks(database).and_then(|marks| marks.stage.clone());
+        let mark = mark.filter(|mark| mark.ends_with("/rehearsal"));
         Some(sql(stage, lent, LinkStep::DropLentCopy { proof: judge(facts, database).ok()?, mark }))
     };
     databases.iter().filter(is_out).filter_map(drop).collect()
@@ -87,7 +81,8 @@ pub fn drops(
 pub fn rate(view: &UpgradeView<'_>, lent: &LinkProbe) -> Option<i64> {
     let last = |name: &DatabaseName| {
         let mut seedings = lent.seedings.iter();
-        let seeding = seedings.rfind(|it| !it.source && it.database.as_ref() == Some(name))?;
+        let seeding =
+            seedings.rfind(|seeding| !seeding.source && seeding.database.as_ref() == Some(name))?;
         // SQL Server may no longer show the size of a transfer that has ended.
         let bytes = seeding.total.or(lent.databases.get(name)?.bytes);
         bytes.zip(seeding.took).filter(|_| seeding.state == "COMPLETED")
@@ -99,9 +94,7 @@ pub fn rate(view: &UpgradeView<'_>, lent: &LinkProbe) -> Option<i64> {
 /// Bytes of log that the stage has not received or redone yet.
 pub fn lag(view: &UpgradeView<'_>) -> i64 {
     let link = view.production.primary_facts().and_then(|own| own.links.get(&view.link()));
-    let queues = link
-        .iter()
-        .flat_map(|link| link.databases.values())
-        .flat_map(|it| [it.send_queue, it.redo_queue]);
+    let copies = link.iter().flat_map(|link| link.databases.values());
+    let queues = copies.flat_map(|copy| [copy.send_queue, copy.redo_queue]);
     queues.fold(0, i64::saturating_add).saturating_mul(1_024)
 }

@@ -1,7 +1,7 @@
 //! The transport `DistributedGroup`: SQL Server seeds the stage over a link, and sends it the log.
 
 use super::{
-    interface::{CopyProgress, Judge, NotOpen, Transport},
+    interface::{CopyProgress, Judge, NotPassed, Transport},
     lent, requirements,
 };
 use crate::{
@@ -88,7 +88,7 @@ impl Transport for DistributedGroup {
     }
 
     fn lag(&self, view: &UpgradeView<'_>) -> Option<Message> {
-        behind(view).map(|lag| lag.to_string()).map(Message::from)
+        behind(view).map(Message::from)
     }
 
     fn progress(&self, observation: &UpgradeObservation, database: &DatabaseName) -> CopyProgress {
@@ -118,7 +118,7 @@ impl Transport for DistributedGroup {
         let link = view.link();
         let waits = |message: &str| view.wait(Reason::Synchronizing, message);
         let [on_production, on_stage] = [view.production, view.stage]
-            .map(|group| group.primary_facts().filter(|it| it.links.contains_key(&link)));
+            .map(|group| group.primary_facts().filter(|facts| facts.links.contains_key(&link)));
         let Some((on_production, _)) = on_production.zip(on_stage) else {
             let message = "the distributed AG is missing on one side";
             return Err(give_up(view, Reason::StageLost, message));
@@ -188,8 +188,8 @@ impl Transport for DistributedGroup {
         view: &UpgradeView<'_>,
         rehearsal: &Rehearsal,
         mark: &str,
-    ) -> Result<(), NotOpen> {
-        lent::take_out(view, &rehearsal.lent, mark).map(NotOpen::Waits).map_or(Ok(()), Err)
+    ) -> Result<(), NotPassed> {
+        lent::take_out(view, &rehearsal.lent, mark).map(NotPassed::Waits).map_or(Ok(()), Err)
     }
 
     fn drop_rehearsed(
@@ -213,11 +213,8 @@ impl Transport for DistributedGroup {
         record: &Record,
         judge: &Judge<'_>,
     ) -> Vec<Action> {
-        let databases = &record.inputs.databases;
-        let rehearsal = record.open_rehearsal();
-        rehearsal
-            .map(|it| lent::drops(stage, &it.lent, databases, false, judge))
-            .unwrap_or_default()
+        let Some(rehearsal) = record.open_rehearsal() else { return vec![] };
+        lent::drops(stage, &rehearsal.lent, &record.inputs.databases, false, judge)
     }
 }
 
@@ -253,14 +250,9 @@ fn imports(here: &Participant, there: &Participant) -> Vec<Action> {
         for (partner, its) in &there.facts {
             let Some(certificate) = &its.server.certificate else { continue };
             if !facts.trusts(&there.namespace, partner, certificate) {
-                steps.push(sql(
-                    here,
-                    name,
-                    LinkStep::TrustPartner {
-                        partner: at(there, partner).into(),
-                        certificate: certificate.clone(),
-                    },
-                ));
+                let partner = at(there, partner).into();
+                let step = LinkStep::TrustPartner { partner, certificate: certificate.clone() };
+                steps.push(sql(here, name, step));
             }
         }
     }
@@ -274,11 +266,9 @@ fn make_synchronous(view: &UpgradeView<'_>) -> Option<Action> {
         let link = facts.links.get(&view.link())?;
         if !link.has_mode(Mode::Synchronous) {
             let members = link.members.keys().cloned().collect();
-            return Some(sql(
-                group,
-                primary,
-                LinkStep::SetLinkMode { link: view.link(), members, mode: Mode::Synchronous },
-            ));
+            let step =
+                LinkStep::SetLinkMode { link: view.link(), members, mode: Mode::Synchronous };
+            return Some(sql(group, primary, step));
         }
     }
     None
@@ -291,45 +281,22 @@ fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
 }
 
 /// What keeps the stage from following production.
-#[derive(Debug, thiserror::Error)]
-pub enum StageLag {
-    #[error("production's primary is unreachable")]
-    NoProduction,
-    #[error("the stage's primary is unreachable")]
-    NoStage,
-    #[error("the distributed AG is missing on production")]
-    NoLink,
-    #[error("copying {database} to {to}{progress}")]
-    Primary { database: DatabaseName, to: ReplicaName, progress: String },
-    #[error("copying {database} from {from} to {to}")]
-    Secondary { database: DatabaseName, from: ReplicaName, to: ReplicaName },
-}
-
-pub fn behind(view: &UpgradeView<'_>) -> Option<StageLag> {
+fn behind(view: &UpgradeView<'_>) -> Option<String> {
     let Some(own) = view.production.primary_facts() else {
-        return Some(StageLag::NoProduction);
+        return Some("production's primary is unreachable".into());
     };
     let Some((forwarder, its)) = view.stage.primary() else {
-        return Some(StageLag::NoStage);
+        return Some("the stage's primary is unreachable".into());
     };
     let Some(link) = own.links.get(&view.link()) else {
-        return Some(StageLag::NoLink);
+        return Some("the distributed AG is missing on production".into());
     };
     for database in view.databases() {
         if !link.databases.get(database).is_some_and(CopyFacts::follows) {
-            let progress = progress(own, database);
-            return Some(StageLag::Primary {
-                database: database.clone(),
-                to: forwarder.clone(),
-                progress,
-            });
+            return Some(format!("copying {database} to {forwarder}{}", progress(own, database)));
         }
         if let Some(name) = late_secondary(forwarder, its, database) {
-            return Some(StageLag::Secondary {
-                database: database.clone(),
-                from: forwarder.clone(),
-                to: name.clone(),
-            });
+            return Some(format!("copying {database} from {forwarder} to {name}"));
         }
     }
     None
@@ -341,9 +308,7 @@ pub fn late_secondary<'a>(
     its: &'a LinkProbe,
     database: &DatabaseName,
 ) -> Option<&'a ReplicaName> {
-    let mut others =
-        its.members().filter(|(name, member)| *name != primary && member.mode.holds_data());
-    others
+    its.secondaries(primary)
         .find(|(_, member)| !member.databases.get(database).is_some_and(CopyFacts::follows))
         .map(|(name, _)| name)
 }

@@ -15,7 +15,7 @@ pub(super) mod link;
 pub(super) mod requirements;
 mod restored;
 
-pub use interface::{CopyProgress, NotOpen, Transport};
+pub use interface::{CopyProgress, NotPassed, Transport};
 
 use super::{Record, UpgradeObservation};
 use crate::model::transfer::TransportKind;

@@ -82,7 +82,8 @@ pub fn of_groups(observation: &UpgradeObservation, production: &Participant) -> 
 pub fn of_instances(production: &Participant, stage: Option<&Participant>) -> Vec<String> {
     let Some(on_production) = production.primary_facts() else { return vec![] };
     let mut problems = Vec::new();
-    let changed = on_production.databases.iter().filter(|(_, it)| it.has_option_lost_by_restore);
+    let changed =
+        on_production.databases.iter().filter(|(_, database)| database.has_option_lost_by_restore);
     if let Some(names) = list(changed.map(|(name, _)| name)) {
         problems.push(Check::OptionLostByRestore.says(format_args!(
             "a restore would turn TRUSTWORTHY, DB_CHAINING or HONOR_BROKER_PRIORITY off for \
@@ -92,7 +93,7 @@ pub fn of_instances(production: &Participant, stage: Option<&Participant>) -> Ve
     let old = &on_production.server;
     let replicas = || stage.into_iter().flat_map(Participant::answering);
     if let Some((name, facts)) =
-        replicas().find(|(_, it)| major(&it.server.version) < major(&old.version))
+        replicas().find(|(_, facts)| major(&facts.server.version) < major(&old.version))
     {
         problems.push(Check::VersionDiffers.says(format_args!(
             "spec.stage.availabilityGroup: {name} runs SQL Server {}, which cannot restore backups \
@@ -100,7 +101,7 @@ pub fn of_instances(production: &Participant, stage: Option<&Participant>) -> Ve
             facts.server.version, old.version
         )));
     }
-    let majors: BTreeSet<_> = replicas().map(|(_, it)| major(&it.server.version)).collect();
+    let majors: BTreeSet<_> = replicas().map(|(_, facts)| major(&facts.server.version)).collect();
     if majors.len() > 1 {
         problems.push(Check::VersionDiffers.says(
             "spec.stage.availabilityGroup: its replicas run different major versions; finish its \

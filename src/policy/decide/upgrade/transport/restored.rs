@@ -50,7 +50,7 @@ pub fn open(
     }
     let outside = view.databases().iter();
     let outside =
-        outside.filter(|name| its.databases.get(*name).is_none_or(|it| it.group.is_none()));
+        outside.filter(|name| its.databases.get(*name).is_none_or(|copy| copy.group.is_none()));
     let unmarked: Vec<_> =
         outside.clone().filter(|name| !its.has_mark(name, Mark::Stage, mark)).collect();
     if let Some(names) = list(&unmarked) {
@@ -106,7 +106,8 @@ fn refusal(observation: &UpgradeObservation) -> Option<String> {
 
 /// The Job serves the replicas of the spec, and the group's members do not change during an upgrade.
 pub fn other_members(view: &UpgradeView<'_>) -> Option<Message> {
-    let members = view.stage.primary_facts()?.members().filter(|(_, it)| it.mode.holds_data());
+    let members =
+        view.stage.primary_facts()?.members().filter(|(_, member)| member.mode.holds_data());
     let members: BTreeSet<_> = members.map(|(name, _)| name).collect();
     let names = list(members.symmetric_difference(&view.stage.with_data().collect()))?;
     Some(Message::with_remedy(
@@ -137,8 +138,9 @@ fn lost_copy(view: &UpgradeView<'_>, primary: &ReplicaName, its: &LinkProbe) -> 
 fn joins(view: &UpgradeView<'_>) -> Vec<Action> {
     let secondaries = view.stage.answering().filter(|(_, facts)| !facts.leads());
     let joins = secondaries.flat_map(|(replica, facts)| {
-        let is_outside =
-            |name: &&DatabaseName| facts.databases.get(*name).is_some_and(|it| it.group.is_none());
+        let is_outside = |name: &&DatabaseName| {
+            facts.databases.get(*name).is_some_and(|copy| copy.group.is_none())
+        };
         let join = |name| on(view, replica, name, RestoredStep::JoinRestored);
         view.databases().iter().filter(is_outside).map(join)
     });
@@ -151,12 +153,12 @@ fn unsynchronized(
     primary: &ReplicaName,
     its: &LinkProbe,
 ) -> Option<String> {
-    let late = its.members().filter(|(name, member)| {
+    let late = its.secondaries(primary).filter(|(_, member)| {
         let keeps_up = |copy: &CopyFacts| {
             copy.follows() && (member.mode != Mode::Synchronous || copy.state == SYNCHRONIZED)
         };
         let has = |database| member.databases.get(database).is_some_and(keeps_up);
-        *name != primary && member.mode.holds_data() && !view.databases().iter().all(has)
+        !view.databases().iter().all(has)
     });
     list(late.map(|(name, _)| name))
 }
@@ -164,7 +166,8 @@ fn unsynchronized(
 /// Whether an attempt or its rehearsal has begun to recover copies. One that is being recovered
 /// looks like any other, so none of them is followed any further.
 pub fn has_begun(record: &Record) -> bool {
-    record.has_barrier() || record.open_rehearsal().is_some_and(|it| it.tail.is_some())
+    record.has_barrier()
+        || record.open_rehearsal().is_some_and(|rehearsal| rehearsal.tail.is_some())
 }
 
 /// Drops the copies that this upgrade has restored. A joined copy goes once the primary has removed
@@ -182,7 +185,7 @@ pub fn drops(
         let is_ours = report.transfer.upgrade == *upgrade;
         // A person may have made another database under this name.
         let is_foreign =
-            facts.marks(name).is_some_and(|it| it.barrier.is_none() && it.stage.is_none())
+            facts.marks(name).is_some_and(|marks| marks.barrier.is_none() && marks.stage.is_none())
                 && report.progress == RESTORED;
         let proof = judge(facts, name).ok()?;
         let step = LinkStep::Restored {
