@@ -10,7 +10,7 @@ use super::{
     health,
     maintain::{housekeeping, requirements, setup},
     observation::{Probe, Unasked},
-    timing::{BUSY_POLL_INTERVAL, FIRST_START_TIMEOUT, STEADY_POLL_INTERVAL},
+    timing::{BUSY_POLL_INTERVAL, FIRST_START_TIMEOUT},
 };
 use crate::model::{Message, ReplicaName, Role};
 
@@ -24,34 +24,29 @@ pub fn without_record(observation: &Observation) -> Plan {
     if let Some((reason, message)) =
         setup::refused(observation).or_else(|| requirements::unmet(observation))
     {
-        return Plan::new(reason, message).wave(steps).recheck(STEADY_POLL_INTERVAL);
+        return Plan::new(reason, message).wave(steps);
     }
     if let Some(waiting) = silent(observation) {
-        let failing = observation
-            .failing
-            .iter()
-            .filter(|failing| failing.of == observation.group.name.as_str());
+        let group = observation.group.name.as_str();
+        let failing = observation.failing.iter().filter(|failing| failing.of == group);
         let failing: String = failing.map(|failing| format!("; {}", failing.short())).collect();
         let message = format!(
             "waiting for {waiting} to respond before creating the group: an unreachable instance \
              may already have it{failing}"
         );
         let reason = if steps.is_empty() { Reason::WaitingForPods } else { Reason::SettingUp };
-        return Plan::new(reason, message).wave(steps).recheck(STEADY_POLL_INTERVAL);
+        return Plan::new(reason, message).wave(steps);
     }
     if !steps.is_empty() || !setup::complete(observation) {
         let message = "instances are being set up and certificates exchanged";
         return Plan::new(Reason::SettingUp, message).wave(steps).recheck(BUSY_POLL_INTERVAL);
     }
-    match observation.group.first() {
-        Some(first) => {
-            Plan::new(Reason::CreatingGroup, format!("{first} will be the first primary"))
-                .record(Election::first(first.clone(), observation.at))
-                .recheck_now()
-        }
-        None => Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0")
-            .recheck(STEADY_POLL_INTERVAL),
-    }
+    let Some(first) = observation.group.first() else {
+        return Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0");
+    };
+    Plan::new(Reason::CreatingGroup, format!("{first} will be the first primary"))
+        .record(Election::first(first.clone(), observation.at))
+        .recheck_now()
 }
 
 /// Lists the replicas that do not answer, with the cause where it is known.
@@ -103,11 +98,8 @@ fn found(observation: &Observation) -> Option<Plan> {
                 Leadership { primary: (*name).clone(), process: view.process_of(name), followers };
             let record = blank.adopt(view.next_epoch(), leadership);
             let message = format!("adopted an existing group with primary {name}");
-            return Some(
-                Plan::new(Reason::PrimaryAdopted, message)
-                    .record(record)
-                    .recheck(BUSY_POLL_INTERVAL),
-            );
+            let plan = Plan::new(Reason::PrimaryAdopted, message).record(record);
+            return Some(plan.recheck(BUSY_POLL_INTERVAL));
         }
     }
     if let Some(first) = unfinished(observation) {
@@ -120,7 +112,7 @@ fn found(observation: &Observation) -> Option<Plan> {
          majority",
         "start the missing replicas, or promote one manually",
     );
-    Some(Plan::new(Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL))
+    Some(Plan::new(Reason::TooFewAnswers, message))
 }
 
 /// The first primary of a group that has nothing to lose: all of its replicas answer, and none has
@@ -131,11 +123,11 @@ fn unfinished(observation: &Observation) -> Option<&ReplicaName> {
     let all_answer = configured.all(|name| observation.facts(name).is_some());
     // An instance that has just started may not list the group's databases yet.
     let mut databases = observation.answers().flat_map(|facts| facts.databases.values());
-    let has_data = observation.has_had_databases() || databases.any(|it| it.in_group);
+    let has_data = observation.has_had_databases() || databases.any(|database| database.in_group);
     (all_answer && !has_data).then_some(first)
 }
 
-/// Adds the voters that have joined to a first record that is older than their JOIN.
+/// Adds voters to a new group's first record if they ran JOIN after it was written.
 pub fn count_members(view: &View<'_>) -> Option<Plan> {
     let mut record = view.record.bootstrapping.then(|| view.record.clone())?;
     let members = view.observation.members().map(|(name, ..)| name);
@@ -161,5 +153,5 @@ pub fn first_steps(view: &View<'_>) -> Plan {
         .count_in_words()
         .prefixed(format!("the first primary, {primary}, got a new volume before setup finished; "))
         .with_advice("delete the group and its empty volumes, then reapply it");
-    housekeeping::waiting(view, Reason::TooFewAnswers, message).recheck(STEADY_POLL_INTERVAL)
+    housekeeping::waiting(view, Reason::TooFewAnswers, message)
 }

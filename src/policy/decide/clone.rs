@@ -48,7 +48,8 @@ fn only_stored(observation: &Observation) -> impl Iterator<Item = (&Election, &C
 /// Whether the twin is this group's, and not that of an original. `None`: no instance has told yet.
 pub fn owns_twin(observation: &Observation) -> Option<bool> {
     observation.members().next()?;
-    Some(has_own_member(observation) && !only_stored(observation).any(|(_, it)| it.ignores_twin))
+    let ignores_twin = only_stored(observation).any(|(_, cloned)| cloned.ignores_twin);
+    Some(has_own_member(observation) && !ignores_twin)
 }
 
 /// Takes the original's twin out of the spec, and the ids of its databases out of a status that
@@ -62,7 +63,7 @@ pub fn forget_original(observation: &mut Observation) {
         cloned.is_some_and(|cloned| cloned.ignores_twin) && observation.group.twin.is_some();
 }
 
-/// Once `spec.twin` was taken out, the next one is meant for the clone.
+/// Stops ignoring `spec.twin` once the copied value was removed: a later one is the clone's own.
 pub(super) fn allow_twin(observation: &Observation, record: &mut Election) {
     if let Some(cloned) = &mut record.cloned {
         cloned.ignores_twin = observation.twin.is_ignored;
@@ -144,13 +145,13 @@ fn working(from: &str, what: &str) -> Plan {
 fn stalled(from: &str, why: &str) -> Plan {
     let remedy = "restore all volumes from one snapshot, or restore the group from backups";
     let message = working(from, why).message.with_advice(remedy);
-    Plan::new(Reason::CloneIncomplete, message).recheck(STEADY_POLL_INTERVAL)
+    Plan::new(Reason::CloneIncomplete, message)
 }
 
 /// Waits for every instance: a silent one may have the newest data, or the group's own.
 fn wait_for_all(observation: &Observation, from: &str) -> Option<Plan> {
     if let Some((reason, message)) = setup::refused(observation) {
-        return Some(Plan::new(reason, message).recheck(STEADY_POLL_INTERVAL));
+        return Some(Plan::new(reason, message));
     }
     let silent = bootstrap::silent(observation)?;
     Some(working(from, &format!("waiting for {silent} to respond")).recheck(STEADY_POLL_INTERVAL))
@@ -177,12 +178,8 @@ fn begin(observation: &Observation, from: &str) -> Plan {
     };
     // What a forced failover left behind may have commits that no other replica has.
     let in_group = |group: &GroupFacts| {
-        group
-            .databases
-            .iter()
-            .filter(|(_, copy)| !copy.left_behind)
-            .map(|(name, _)| name.clone())
-            .collect()
+        let joined = group.databases.iter().filter(|(_, copy)| !copy.left_behind);
+        joined.map(|(name, _)| name.clone()).collect()
     };
     let members = observation.members().filter(|(name, ..)| !last.left_behind.contains_key(*name));
     let mut cloned = Cloned {
@@ -227,8 +224,8 @@ fn first_primary(view: &View<'_>) -> Result<ReplicaName, String> {
             "{first} has the newest data, and the spec has too few replicas to include it"
         ));
     }
-    let is_whole =
-        view.member(&first).is_some_and(|own| own.databases.values().all(|it| it.failover_ready));
+    let own = view.member(&first);
+    let is_whole = own.is_some_and(|own| own.databases.values().all(|copy| copy.failover_ready));
     if is_whole || first == *last {
         Ok(first)
     } else {
@@ -250,11 +247,8 @@ fn rebuild(observation: &Observation, record: &Election, cloned: &Cloned) -> Pla
         let record = Election { epoch: epoch + 1, cloned, ..record.clone() };
         return Plan::new(Reason::Cloned, message).record(record).announce().recheck_now();
     }
-    let is_routed = observation
-        .routed
-        .read_write
-        .as_ref()
-        .is_some_and(|pod| observation.replicas.contains_key(pod));
+    let routed = observation.routed.read_write.as_ref();
+    let is_routed = routed.is_some_and(|pod| observation.replicas.contains_key(pod));
     let leaves = copied(observation).map(|(name, ..)| Step::LeaveOriginal {
         replica: name.clone(),
         record: Box::new(record.clone()),
@@ -309,10 +303,8 @@ fn drop_next_copy(
     online: &BTreeSet<DatabaseName>,
 ) -> Option<Plan> {
     let first = record.primary();
-    let wanted = cloned
-        .copies
-        .iter()
-        .filter(|(replica, _)| observation.group.replicas.contains_key(*replica));
+    let replicas = &observation.group.replicas;
+    let wanted = cloned.copies.iter().filter(|(replica, _)| replicas.contains_key(*replica));
     let mut copies =
         wanted.flat_map(|(replica, own)| own.intersection(online).map(move |name| (replica, name)));
     let (replica, database) =
@@ -322,8 +314,6 @@ fn drop_next_copy(
                have promoted";
     let proof = superseded(copy, first.as_str(), Successor::Vouched(why)).ok()?;
     let drop = Step::DropClonedCopy { replica: replica.clone(), proof, epoch: record.epoch };
-    Some(
-        working(&cloned.from, &format!("dropping secondary copies to reseed from {first}"))
-            .wave([drop]),
-    )
+    let what = format!("dropping secondary copies to reseed from {first}");
+    Some(working(&cloned.from, &what).wave([drop]))
 }

@@ -50,7 +50,7 @@ pub const COMMON_PARTS: &[(&[PlanningState], CommonPart)] = &[
     (&[Running, Electing], broken_pods),
     (&[Running], unresponsive_instances),
     (&[Running, Electing, Hibernating], missing_pods),
-    (&[Running], backup_history),
+    (&[Running], |input| Addition::steps(upkeep::backup_history(&input.own.observation))),
     (&[Running, Hibernating, Refused], connection_secrets),
     (&[Running, Hibernating, Refused, NewerFormat], volume_sizes),
     (&[Running, Hibernating, Refused, Paused], deletion_policy),
@@ -102,10 +102,6 @@ fn unresponsive_instances(PartInput { own, plan, .. }: &PartInput<'_>) -> Additi
 
 fn missing_pods(input: &PartInput<'_>) -> Addition {
     Addition::steps(upkeep::missing_pods(input.observation))
-}
-
-fn backup_history(input: &PartInput<'_>) -> Addition {
-    Addition::steps(upkeep::backup_history(&input.own.observation))
 }
 
 fn connection_secrets(input: &PartInput<'_>) -> Addition {

@@ -14,12 +14,21 @@ pub struct Condition {
 }
 
 impl Condition {
+    pub(super) fn with_status(
+        kind: ConditionType,
+        status: Option<bool>,
+        reason: Reason,
+        message: impl Into<Message>,
+    ) -> Self {
+        Self { kind, status, reason, message: message.into() }
+    }
+
     /// A condition that is True if its reason is `good`.
     pub(super) fn new(
         kind: ConditionType,
         good: Reason,
         (reason, message): (Reason, impl Into<Message>),
     ) -> Self {
-        Self { kind, status: Some(reason == good), reason, message: message.into() }
+        Self::with_status(kind, Some(reason == good), reason, message)
     }
 }

@@ -16,12 +16,12 @@ pub fn databases(observation: &Observation) -> Vec<(&DatabaseName, Management)> 
         return names.map(|name| (name, Management::Managed)).collect();
     }
     let listed = observation.group.databases.iter();
-    let listed = listed.map(|it| (observation.spelled(&it.name), it.management));
+    let listed = listed.map(|database| (observation.spelled(&database.name), database.management));
     match stage_role(observation) {
         Some(GroupRole::Stage) => Vec::new(),
         // Its upgrade may have been given up before every database had arrived.
         Some(GroupRole::Retired) => listed
-            .filter(|(name, _)| present.is_some_and(|it| it.databases.contains_key(*name)))
+            .filter(|(name, _)| present.is_some_and(|group| group.databases.contains_key(*name)))
             .collect(),
         _ if awaits_upgrade(observation) || stays_empty(observation) => Vec::new(),
         _ => listed.collect(),
@@ -54,7 +54,8 @@ pub fn inherits_from(observation: &Observation) -> Option<&GroupName> {
 
 /// The same for a Secret with the `sa` password, which a stage takes again until the switch.
 pub fn inherits_password_from(observation: &Observation) -> Option<&GroupName> {
-    let stage_of = observation.group.stage_of.as_ref().filter(|it| it.database.is_some())?;
+    let stage_of =
+        observation.group.stage_of.as_ref().filter(|stage_of| stage_of.database.is_some())?;
     let is_stage = role::of(observation) == GroupRole::Stage;
     inherits_from(observation).or(is_stage.then_some(&stage_of.group))
 }
@@ -70,8 +71,7 @@ pub enum LoginScope {
 
 /// A stage must get production's logins first, with their SIDs. It has them when its fence closes.
 pub fn login_scope(observation: &Observation) -> LoginScope {
-    let fence = observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
-    match (stage_role(observation), fence.map(|fence| fence.state)) {
+    match (stage_role(observation), observation.stage_state()) {
         _ if !takes_writes(observation) || stays_empty(observation) => LoginScope::Nothing,
         (None, _) | (Some(GroupRole::Stage), Some(StageState::Open)) => LoginScope::Everything,
         (Some(GroupRole::Stage), Some(_)) => LoginScope::Logins,
@@ -90,7 +90,8 @@ pub fn traffic_name(observation: &Observation) -> Option<&GroupName> {
 
 /// The databases that the operator creates and adds to the group.
 pub fn managed(observation: &Observation) -> impl Iterator<Item = &DatabaseName> {
-    databases(observation).into_iter().filter(|it| it.1 == Management::Managed).map(|it| it.0)
+    let all = databases(observation).into_iter();
+    all.filter(|(_, management)| *management == Management::Managed).map(|(name, _)| name)
 }
 
 /// What the Kubernetes objects are built from.

@@ -119,7 +119,7 @@ impl<'a> View<'a> {
         let voters = self.voter_names();
         let copy = self.newest_copy();
         let is_configured =
-            |name: &&ReplicaName| copy.is_none_or(|it| it.voters().any(|v| v == *name));
+            |name: &&ReplicaName| copy.is_none_or(|group| group.voters().any(|v| v == *name));
         let lasting = record.voters.difference(&record.changing_voters).filter(is_configured);
         let changing = voters.difference(&self.as_voters(lasting)).cloned().collect();
         let only_copy = self.only_copy(&voters).cloned();
@@ -148,7 +148,9 @@ impl<'a> View<'a> {
         let voters = self.record.voters.clone();
         let lacks_majority = own.is_some();
         let replicas = self.observation.replicas.iter();
-        replicas.filter(move |(name, it)| it.wanted || lacks_majority && voters.contains(*name))
+        replicas.filter(move |(name, replica)| {
+            replica.wanted || lacks_majority && voters.contains(*name)
+        })
     }
 
     /// The lowest commit quorum that may be in force.
@@ -310,8 +312,8 @@ impl<'a> View<'a> {
     /// Whether a forced failover has left a replica behind with a higher sequence number than the
     /// primary's. No recovery step brings it back, unless the step may discard its data.
     pub fn cannot_rejoin(&self, name: &ReplicaName) -> bool {
-        let knows_more =
-            self.member(name).zip(self.primary()).is_some_and(|(it, own)| it.number > own.number);
+        let both = self.member(name).zip(self.primary());
+        let knows_more = both.is_some_and(|(group, own)| group.number > own.number);
         self.record.left_behind.contains_key(name) && knows_more && !self.record.may_discard()
     }
 
@@ -324,11 +326,8 @@ impl<'a> View<'a> {
     /// `orders-1, orders-2 are unreachable since ..: ..`
     pub fn silence_in_words(&self, names: &[&ReplicaName], error: Option<&str>) -> Message {
         let verb = if names.len() > 1 { "are" } else { "is" };
-        let cause = format!(
-            "{} {verb} {}",
-            list(names).unwrap_or_default(),
-            self.unreachable(names, error)
-        );
+        let who = list(names).unwrap_or_default();
+        let cause = format!("{who} {verb} {}", self.unreachable(names, error));
         Message::from(cause).about(names.iter().copied())
     }
 

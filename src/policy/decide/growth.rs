@@ -6,7 +6,7 @@
 use super::{
     Observation, Reason,
     diagnose::list,
-    observation::{ClaimFacts, JobState, LargeLog},
+    observation::{JobState, LargeLog},
 };
 use crate::model::{
     Message,
@@ -36,7 +36,7 @@ const USUAL_LOG_INTERVAL: Duration = Duration::from_mins(30);
 pub fn due(observation: &Observation) -> Vec<Resize> {
     let all = resizable(observation);
     let due = |claim: &Claim<'_>| {
-        let facts = facts(observation, claim).filter(|it| !it.is_terminating)?;
+        let facts = observation.claim(&claim.name).filter(|facts| !facts.is_terminating)?;
         let from = facts.requested?;
         let capacity = facts.capacity?;
         let needed = needed(observation, claim, &all, capacity);
@@ -57,11 +57,11 @@ pub struct Shortfall {
 /// expansions is expected.
 pub fn shortfall(observation: &Observation) -> Option<Shortfall> {
     let of_claim = |claim: &Claim<'_>| {
-        let facts = facts(observation, claim).filter(|_| claim.max_size.is_none())?;
+        let facts = observation.claim(&claim.name).filter(|_| claim.max_size.is_none())?;
         let timeout = if facts.resize_error.is_some() { Duration::ZERO } else { EXPANSION_TIMEOUT };
         Some(Shortfall { message: unfinished(observation, claim)?, timeout })
     };
-    resizable(observation).iter().filter_map(of_claim).min_by_key(|it| it.timeout)
+    resizable(observation).iter().filter_map(of_claim).min_by_key(|shortfall| shortfall.timeout)
 }
 
 fn resizable(observation: &Observation) -> Vec<Claim<'_>> {
@@ -71,12 +71,13 @@ fn resizable(observation: &Observation) -> Vec<Claim<'_>> {
 
 fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capacity: u64) -> u64 {
     let Some(max_size) = claim.max_size else { return bytes(claim.size) };
-    let alike = all.iter().filter(|it| it.volume == claim.volume && it.mode == claim.mode);
+    let alike = all.iter().filter(|other| other.volume == claim.volume && other.mode == claim.mode);
     let of_production = observation.space.of_production.iter().filter(|(name, _)| {
         claim.mode.holds_data() && name.split('-').next() == Some(claim.volume)
     });
-    let others = alike.filter_map(|it| facts(observation, it)).chain(of_production.map(|it| it.1));
-    let size = others.filter_map(|it| it.requested).fold(bytes(claim.size), u64::max);
+    let own = alike.filter_map(|other| observation.claim(&other.name));
+    let others = own.chain(of_production.map(|(_, facts)| facts));
+    let size = others.filter_map(|facts| facts.requested).fold(bytes(claim.size), u64::max);
     let used = used(observation, claim, all);
     let roomy =
         (used / USED_PERCENT_AFTER_GROWTH).saturating_mul(100).div_ceil(GIB).saturating_mul(GIB);
@@ -87,10 +88,10 @@ fn needed(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>], capac
 /// The most that any replica has on this volume, because each will get it, or that a restore needs.
 fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 {
     let holds_data = claim.mode.holds_data();
-    let copies =
-        all.iter().filter(|it| it.volume == claim.volume && it.mode.holds_data() == holds_data);
-    let own = copies.filter(|it| !is_on_shared_disk(observation, it));
-    let measured = own.filter_map(|it| observation.space.used.get(&it.name).copied());
+    let alike = all.iter().filter(|other| other.volume == claim.volume);
+    let copies = alike.filter(|other| other.mode.holds_data() == holds_data);
+    let own = copies.filter(|other| !is_on_shared_disk(observation, other));
+    let measured = own.filter_map(|other| observation.space.used.get(&other.name).copied());
     let counts = holds_data && !is_on_shared_disk(observation, claim);
     let restored = for_restores(observation, claim.volume).filter(|_| counts);
     measured.chain(restored).max().unwrap_or_default()
@@ -100,7 +101,7 @@ fn used(observation: &Observation, claim: &Claim<'_>, all: &[Claim<'_>]) -> u64 
 /// there says nothing about it. Until an expansion shows in its status, a claim has what it
 /// requests.
 fn is_on_shared_disk(observation: &Observation, claim: &Claim<'_>) -> bool {
-    let size = facts(observation, claim).and_then(|it| it.capacity.max(it.requested));
+    let size = observation.claim(&claim.name).and_then(|facts| facts.capacity.max(facts.requested));
     let total = observation.space.totals.get(&claim.name);
     size.zip(total).is_some_and(|(size, total)| *total > size.saturating_add(size / 4))
 }
@@ -125,14 +126,10 @@ pub fn log_headroom(observation: &Observation) -> Option<u64> {
     let all = claim::all(&observation.group);
     let of_primary = |volume| {
         let name = claim::name(volume, observation.primary_name()?);
-        all.iter().find(|it| it.name == name)
+        all.iter().find(|claim| claim.name == name)
     };
     let claim = of_primary(claim::LOG).or(of_primary(claim::DATA))?;
-    bytes(claim.max_size?).checked_sub(facts(observation, claim)?.capacity?)
-}
-
-fn facts<'a>(observation: &'a Observation, claim: &Claim<'_>) -> Option<&'a ClaimFacts> {
-    observation.claims.as_ref()?.get(&claim.name)
+    bytes(claim.max_size?).checked_sub(observation.claim(&claim.name)?.capacity?)
 }
 
 fn bytes(size: &str) -> u64 {
@@ -146,7 +143,7 @@ fn in_units(bytes: u64) -> String {
     unit.map_or(bytes.to_string(), |(unit, name)| format!("{}{name}", bytes / unit))
 }
 
-/// They name no figure that changes all the time, which would change the status, too.
+/// Warnings about volumes. They omit exact usage, so that the status does not keep changing.
 pub fn warnings(observation: &Observation) -> Vec<(Reason, Message)> {
     let all = claim::all(&observation.group);
     let logs = observation.space.large_logs.iter().find_map(|log| stuck(observation, log));
@@ -204,10 +201,10 @@ fn is_mounted(observation: &Observation, claim: &Claim<'_>) -> bool {
 
 /// A sentence about an expansion that has not ended, unless the spec has taken it back.
 fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
-    let facts = facts(observation, claim)?;
+    let facts = observation.claim(&claim.name)?;
     let requested = facts.requested?;
     let wanted = requested.min(bytes(claim.max_size.unwrap_or(claim.size)));
-    let capacity = facts.capacity.filter(|it| *it < wanted)?;
+    let capacity = facts.capacity.filter(|capacity| *capacity < wanted)?;
     let why = match &facts.resize_error {
         Some(error) => error,
         // A file system grows only while a pod mounts it.
@@ -230,10 +227,12 @@ fn unfinished(observation: &Observation, claim: &Claim<'_>) -> Option<String> {
 
 fn larger(observation: &Observation, all: &[Claim<'_>]) -> Option<Message> {
     all.iter().find_map(|claim| {
-        let facts = facts(observation, claim)?;
+        let facts = observation.claim(&claim.name)?;
         let allowed = claim.max_size.unwrap_or(claim.size);
-        let has =
-            facts.requested.filter(|it| *it > bytes(allowed) && facts.capacity >= Some(*it))?;
+        let has = facts.requested?;
+        if has <= bytes(allowed) || facts.capacity < Some(has) {
+            return None;
+        }
         Some(Message::with_remedy(
             format!(
                 "PVC {} has {}, but the spec allows {allowed}: volumes cannot shrink, and a \
@@ -246,10 +245,10 @@ fn larger(observation: &Observation, all: &[Claim<'_>]) -> Option<Message> {
     })
 }
 
-/// Every log waits for its next backup, so that counts only if it is late.
+/// Why a large log is not truncated. `LOG_BACKUP` is normal, so it counts only if a backup is late.
 fn stuck(observation: &Observation, log: &LargeLog) -> Option<Message> {
     let interval =
-        observation.backup_spec().map_or(USUAL_LOG_INTERVAL, |it| it.policy.log_interval);
+        observation.backup_spec().map_or(USUAL_LOG_INTERVAL, |spec| spec.policy.log_interval);
     let (cause, remedy) = match log.waits_for.as_str() {
         "LOG_BACKUP" if log.backup_age <= interval * 2 => return None,
         "LOG_BACKUP" if observation.backup_spec().is_none() => {

@@ -65,7 +65,7 @@ pub fn damaged_databases<'a>(
         .flat_map(|group| &group.databases)
         .filter(|(database, _)| !desired.contains(&(database, Management::Ignore)));
     let states = databases.filter_map(|(database, copy)| {
-        let state = facts.databases.get(database).map(|it| &it.state).or(copy.state.as_ref())?;
+        let state = facts.databases.get(database).map(|own| &own.state).or(copy.state.as_ref())?;
         Some((database, state.as_str()))
     });
     states.filter(|(_, state)| DAMAGED.contains(state)).collect()
@@ -73,7 +73,7 @@ pub fn damaged_databases<'a>(
 
 /// The log claim of a replica, if it is newer than its data claim, and a database lacks its files.
 pub fn lost_log(observation: &Observation, name: &ReplicaName) -> Option<String> {
-    let created = |claim: &String| observation.claims.as_ref()?.get(claim)?.created;
+    let created = |claim: &String| observation.claim(claim)?.created;
     let [data, log] = [claim::DATA, claim::LOG].map(|volume| claim::name(volume, name));
     let is_newer = created(&log)? > created(&data)? + 1;
     let damaged = damaged_databases(observation, name);
@@ -82,10 +82,8 @@ pub fn lost_log(observation: &Observation, name: &ReplicaName) -> Option<String>
 
 /// Whether a replica answers, and has passed every check.
 pub fn is_healthy(observation: &Observation, name: &ReplicaName) -> bool {
-    let is_clean = observation
-        .replicas
-        .get(name)
-        .is_some_and(|it| it.health.diagnosis == Some(ServerHealth::Clean));
+    let diagnosis = observation.replicas.get(name).and_then(|replica| replica.health.diagnosis);
+    let is_clean = diagnosis == Some(ServerHealth::Clean);
     is_clean && observation.member(name).is_some() && symptom(observation, name).is_none()
 }
 

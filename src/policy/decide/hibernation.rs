@@ -117,7 +117,7 @@ fn set(observation: &Observation, phase: HibernationPhase) -> Step {
 }
 
 fn lasting(observation: &Observation) -> Duration {
-    let since = observation.hibernation.as_ref().and_then(|it| it.since.as_ref());
+    let since = observation.hibernation.as_ref().and_then(|state| state.since.as_ref());
     since.map_or(Duration::MAX, |since| observation.since(since.0.as_second()))
 }
 
@@ -143,7 +143,7 @@ fn obstacle(observation: &Observation) -> Option<(Reason, Message)> {
         return Some((Reason::HibernationBlocked, why));
     }
     if let Some(upgrade) = &observation.upgrade
-        && upgrade.fence.as_ref().is_none_or(|fence| fence.state != FenceState::Kept)
+        && observation.fence_state() != Some(FenceState::Kept)
     {
         let why = format!("RollingUpgrade {} has not ended", upgrade.name);
         return Some((Reason::Hibernating, why.into()));
@@ -193,15 +193,14 @@ fn block_writes(observation: &Observation) -> HibernationMove {
     Acts(plan)
 }
 
-/// `None`: no pod is left but the one that `stays`.
+/// The plan while pods shut down. `None`: all pods except `stays` are gone.
 fn stopping(observation: &Observation, stays: Option<&ReplicaName>) -> Option<Plan> {
-    let left = observation
-        .replicas
-        .iter()
-        .filter(|(name, replica)| replica.pod.exists && Some(*name) != stays);
+    let pods = observation.replicas.iter().filter(|(_, replica)| replica.pod.exists);
+    let left = pods.filter(|(name, _)| Some(*name) != stays);
     let message = format!("waiting for {} to stop", list(left.map(|(name, _)| name))?);
     let modes = observation.group.pods.by_mode.values();
-    let grace = modes.map(|it| it.termination_grace_seconds()).max().unwrap_or_default();
+    let grace =
+        modes.map(|settings| settings.termination_grace_seconds()).max().unwrap_or_default();
     let may_shut_down = lasting(observation).as_secs() < grace.into();
     Some(Plan::new(if may_shut_down { Reason::Hibernating } else { waiting(observation) }, message))
 }

@@ -49,7 +49,7 @@ pub fn hold(
         );
         Plan::new(Reason::LaterCommitsUnknown, message)
     };
-    let twin = observation.twin.reading.as_ref().map(|it| &it.row.card.name);
+    let twin = observation.twin.reading.as_ref().map(|reading| &reading.row.card.name);
     let restore = &match (twin, observation.backup_spec()) {
         (Some(twin), _) => format!("bring newer volumes back, or force {twin} to lead"),
         (None, Some(_)) => {
@@ -93,7 +93,8 @@ pub fn hold(
 
 /// Whether the twin leads in a later era. The group is then fenced before a replica is promoted.
 fn has_lost_the_lead(view: &View<'_>) -> bool {
-    let other = view.observation.twin.reading.as_ref().and_then(|it| it.row.record.as_ref());
+    let other =
+        view.observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     let records = view.record.twin.as_ref().zip(other);
     records.is_some_and(|(own, other)| other.state.leads() && other.era > own.era)
 }
@@ -138,7 +139,7 @@ fn newer_record(view: &View<'_>, own: Option<&Election>) -> Option<String> {
     let own = own.map(Election::position).unwrap_or_default();
     let record = view.record;
     let on_replica = view.observation.members().find_map(|(name, facts, _)| {
-        let stored = facts.stored.settled.as_ref().filter(|it| it.position() > own)?;
+        let stored = facts.stored.settled.as_ref().filter(|record| record.position() > own)?;
         Some(format!("{name}, which cannot become primary, has that of {}", about(Some(stored))))
     });
     let mut seen = record.volumes.values();
@@ -156,7 +157,8 @@ fn later_version<'a>(view: &View<'a>) -> Option<(&'a str, VersionState)> {
     let is_production =
         view.record.role.is_some_and(|role| role.name == GroupRole::Production && !role.reopened);
     let others = view.observation.other_versions.iter();
-    let mut later = others.filter(|it| it.is_later && !it.is_earlier && it.state.may_have_users());
+    let mut later =
+        others.filter(|other| other.is_later && !other.is_earlier && other.state.may_have_users());
     let found = later.next().filter(|_| is_production)?;
     Some((found.name.as_str(), found.state))
 }
@@ -165,8 +167,9 @@ fn later_version<'a>(view: &View<'a>) -> Option<(&'a str, VersionState)> {
 /// commit.
 fn later_in_twin<'a>(observation: &'a Observation, own: &Election) -> Option<(&'a GroupName, i64)> {
     let reading = observation.twin.reading.as_ref()?;
-    let twin = reading.row.record.as_ref().filter(|it| !it.state.leads());
-    let last = reading.heartbeat.as_ref()?.commits.values().map(|it| it.at / 1_000).max()?;
+    let twin = reading.row.record.as_ref().filter(|record| !record.state.leads());
+    let last =
+        reading.heartbeat.as_ref()?.commits.values().map(|commit| commit.at / 1_000).max()?;
     let margin = 2 * LOG_INTERVAL.as_secs().cast_signed();
     let is_later = twin.is_some() && last > own.progress.as_ref()?.at + margin;
     is_later.then_some((&reading.row.card.name, last))

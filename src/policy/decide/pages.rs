@@ -24,7 +24,7 @@ fn of_replica<'a>(observation: &'a Observation, name: &ReplicaName) -> Option<&'
 
 pub fn damage(observation: &Observation, name: &ReplicaName) -> PageDamage {
     let all = of_replica(observation, name).into_iter().flat_map(|pages| pages.values());
-    let of = |it: &PageCounts| match it {
+    let of = |counts: &PageCounts| match counts {
         PageCounts { damaged: 1.., .. } => PageDamage::Unrepaired,
         PageCounts { repaired: 1.., .. } => PageDamage::Repaired,
         _ => PageDamage::None,
@@ -35,7 +35,7 @@ pub fn damage(observation: &Observation, name: &ReplicaName) -> PageDamage {
 /// `None`: none is known.
 pub fn count_damaged(observation: &Observation, name: &ReplicaName) -> Option<i64> {
     let all = of_replica(observation, name)?.values();
-    Some(all.fold(0_i64, |sum, it| sum.saturating_add(it.damaged))).filter(|sum| *sum > 0)
+    Some(all.fold(0_i64, |sum, counts| sum.saturating_add(counts.damaged))).filter(|sum| *sum > 0)
 }
 
 pub fn is_damaged(observation: &Observation, name: &ReplicaName) -> bool {
@@ -64,10 +64,8 @@ pub fn problem(observation: &Observation) -> Option<(Reason, Message)> {
         })
     });
     let copies = list(copies.take(10))?;
-    Some((
-        reason,
-        format!("SQL Server has found damaged pages, so a disk may be failing: {copies}").into(),
-    ))
+    let message = format!("SQL Server has found damaged pages, so a disk may be failing: {copies}");
+    Some((reason, message.into()))
 }
 
 /// Condition `PagesIntact`.
@@ -75,9 +73,8 @@ pub fn condition(observation: &Observation) -> (Option<bool>, Reason, Message) {
     if let Some((reason, message)) = problem(observation) {
         return (Some(false), reason, message);
     }
-    let with_data = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
     let mut unread = Vec::new();
-    for (name, _) in with_data {
+    for (name, _) in observation.data_replicas() {
         match observation.pages.get(name) {
             Some(Ok(_)) => {}
             Some(Err(why)) => {

@@ -3,6 +3,7 @@
 use super::{
     Election, Reason, Step,
     lane::{Lane, Needs, PlanStep},
+    timing::STEADY_POLL_INTERVAL,
 };
 use crate::model::Message;
 use serde::{Deserialize, Serialize};
@@ -28,14 +29,14 @@ pub struct Plan<S = Step, R = Reason> {
 }
 
 impl<S, R> Plan<S, R> {
-    /// A plan without steps. The next reconcile follows after one second.
+    /// A plan without steps. The next reconcile follows after [`STEADY_POLL_INTERVAL`].
     pub fn new(reason: R, message: impl Into<Message>) -> Self {
         Self {
             reason,
             message: message.into(),
             chain: Vec::new(),
             lanes: Vec::new(),
-            recheck: Duration::from_secs(1),
+            recheck: STEADY_POLL_INTERVAL,
         }
     }
 

@@ -20,11 +20,13 @@ use std::time::Duration;
 /// The settled records on the instances that answer.
 fn stored(observation: &Observation) -> impl Iterator<Item = (&ReplicaName, &Election)> {
     let replicas = observation.replicas.iter();
-    replicas.filter_map(|(name, it)| Some((name, it.facts()?.stored.settled.as_ref()?)))
+    replicas.filter_map(|(name, replica)| Some((name, replica.facts()?.stored.settled.as_ref()?)))
 }
 
 fn newest<'a>(records: impl Iterator<Item = &'a Election>) -> Option<&'a Election> {
-    records.max_by_key(|it| (it.epoch, it.serial, it.twin.as_ref().map(|twin| twin.serial)))
+    records.max_by_key(|other| {
+        (other.epoch, other.serial, other.twin.as_ref().map(|twin| twin.serial))
+    })
 }
 
 /// The plan for a status that is older than the instances, for example because etcd was restored.
@@ -35,28 +37,29 @@ fn newest<'a>(records: impl Iterator<Item = &'a Election>) -> Option<&'a Electio
 pub fn replace_older(view: &View<'_>) -> Option<Plan> {
     let record = view.record;
     let epoch = view.newest_epoch();
-    let newer = stored(view.observation)
-        .filter(|(_, it)| it.is_settled() && it.is_newer_than(record) && it.epoch <= epoch);
+    let newer = stored(view.observation).filter(|(_, other)| {
+        other.is_settled() && other.is_newer_than(record) && other.epoch <= epoch
+    });
     let newer: Vec<_> = newer.collect();
     if newer.is_empty() && epoch == record.epoch {
         return None;
     }
     let is_confirmed = |candidate: &&Election| {
-        let holders = newer.iter().filter(|(_, it)| it.is_same_as(candidate));
+        let holders = newer.iter().filter(|(_, other)| other.is_same_as(candidate));
         let holders: Vec<_> = holders.map(|(name, _)| *name).collect();
         let voters = holders.iter().filter(|name| record.voters.contains(**name));
         voters.count() * 2 > record.voters.len() || holders.contains(&record.primary())
     };
-    let records = || newer.iter().map(|(_, it)| *it);
+    let records = || newer.iter().map(|(_, other)| *other);
     let mut restored = newest(records().filter(is_confirmed)).unwrap_or(record).clone();
-    let doubted: Vec<_> = records().filter(|it| it.is_newer_than(&restored)).collect();
+    let doubted: Vec<_> = records().filter(|other| other.is_newer_than(&restored)).collect();
     if let Some(plan) = wait_for_confirmation(view).filter(|_| !doubted.is_empty()) {
         return Some(plan);
     }
     for other in &doubted {
         join(&mut restored, other);
     }
-    if doubted.iter().any(|it| it.epoch == epoch) {
+    if doubted.iter().any(|other| other.epoch == epoch) {
         restored = restored.raised(view.next_epoch());
     } else if restored.epoch < epoch {
         restored = restored.raised(epoch);
@@ -74,13 +77,14 @@ pub fn replace_older(view: &View<'_>) -> Option<Plan> {
 /// may confirm it get time to answer. `None`: the group has to go on without them.
 fn wait_for_confirmation(view: &View<'_>) -> Option<Plan> {
     let observation = view.observation;
-    if view.primary_serves() || observation.request.as_ref().is_some_and(|it| it.forced) {
+    if view.primary_serves() || observation.request.as_ref().is_some_and(|request| request.forced) {
         return None;
     }
     let is_starting = |name: &&ReplicaName| {
-        let is_silent = |it: &Replica| matches!(it.probe, Probe::Silent { .. });
-        view.replica(name)
-            .is_some_and(|it| is_silent(it) && it.silent_for < CONTAINER_START_TIMEOUT)
+        let is_silent = |replica: &Replica| matches!(replica.probe, Probe::Silent { .. });
+        view.replica(name).is_some_and(|replica| {
+            is_silent(replica) && replica.silent_for < CONTAINER_START_TIMEOUT
+        })
     };
     match list(view.record.voters.iter().filter(is_starting)) {
         Some(starting) => Some(waiting_for(&starting)),
@@ -95,7 +99,8 @@ fn join(record: &mut Election, other: &Election) {
     record.voters.extend(other.voters.iter().cloned());
     record.left_behind.extend(other.left_behind.clone());
     record.commit_quorum = record.commit_quorum.min(other.commit_quorum);
-    let primary = other.last().process.clone().map(|it| (other.last().primary.clone(), it));
+    let primary =
+        other.last().process.clone().map(|process| (other.last().primary.clone(), process));
     record.former_primaries.extend(other.former_primaries.clone().into_iter().chain(primary));
 }
 
@@ -104,7 +109,7 @@ fn join(record: &mut Election, other: &Election) {
 /// The newest record among them may be outdated, so it does not say alone how many are enough. It
 /// takes a majority of its voters, whatever its commit quorum is, and of those in the spec.
 pub fn replace_missing(observation: &Observation) -> Option<Plan> {
-    let settled = newest(stored(observation).map(|(_, it)| it))?;
+    let settled = newest(stored(observation).map(|(_, record)| record))?;
     if let Some(plan) = two_groups(observation) {
         return Some(plan);
     }

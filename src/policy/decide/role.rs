@@ -87,7 +87,8 @@ pub fn permissions(observation: &Observation) -> Permissions {
 
 /// The role, and the cause of its last change since the record.
 fn changed(observation: &Observation) -> (GroupRole, Option<RoleCause>) {
-    let mut role = observation.recorded_role().map_or_else(|| first(observation), |it| it.name);
+    let mut role =
+        observation.recorded_role().map_or_else(|| first(observation), |recorded| recorded.name);
     let mut last = None;
     for (cause, from, to) in CHANGES {
         if role != to && from.contains(&role) && holds(cause, role, observation) {
@@ -108,55 +109,60 @@ fn first(observation: &Observation) -> GroupRole {
 
 fn holds(cause: RoleCause, role: GroupRole, observation: &Observation) -> bool {
     let claim = observation.upgrade.as_ref();
-    let as_stage = claim.filter(|it| it.slot == Slot::Stage);
+    let as_stage = claim.filter(|upgrade| upgrade.slot == Slot::Stage);
     let as_production = claim.filter(|_| as_stage.is_none());
-    let fence = as_production.and_then(|it| it.fence.as_ref()).map(|it| it.state);
+    let fence = as_production.and_then(|upgrade| upgrade.fence.as_ref()).map(|fence| fence.state);
     let twin = twin_state(observation);
     match cause {
         RoleCause::ImportRuns => observation.is_importing(),
-        RoleCause::CutOver => observation.cutover().is_some_and(|it| it.opened.is_some()),
+        RoleCause::CutOver => observation.cutover().is_some_and(|cutover| cutover.opened.is_some()),
         RoleCause::ImportGivenUp => {
             observation.import_from().is_none()
                 && !observation.group.failover_only
                 && observation.running_cutover().is_none()
                 && twin.is_none()
         }
-        RoleCause::Staged => as_stage.is_some_and(|it| !it.switched),
-        RoleCause::Switched => as_stage.is_some_and(|it| it.switched),
+        RoleCause::Staged => as_stage.is_some_and(|upgrade| !upgrade.switched),
+        RoleCause::Switched => as_stage.is_some_and(|upgrade| upgrade.switched),
         // A stage gets production's kind of fence only when its writes are discarded.
-        RoleCause::StageGivenUp => as_stage.map_or(role == Stage, |it| {
-            it.fence.is_some() || observation.upgrade_gone && !it.switched
+        RoleCause::StageGivenUp => as_stage.map_or(role == Stage, |upgrade| {
+            upgrade.fence.is_some() || observation.upgrade_gone && !upgrade.switched
         }),
         RoleCause::RolledBack => fence == Some(FenceState::Lifted),
         RoleCause::Reinstated => {
-            observation.recorded_role().is_some_and(|it| it.name == role)
+            observation.recorded_role().is_some_and(|recorded| recorded.name == role)
                 && is_reinstatement_ordered(observation)
                 && (role == Clone || name_in_use(observation).is_none())
         }
         RoleCause::Forced => {
-            let change =
-                observation.record.as_ref().and_then(|it| it.twin.as_ref()?.change.as_ref());
-            twin == Some(TwinState::TakingOver) && change.is_some_and(|it| it.forced)
+            let change = observation
+                .record
+                .as_ref()
+                .and_then(|record| record.twin.as_ref()?.change.as_ref());
+            twin == Some(TwinState::TakingOver) && change.is_some_and(|change| change.forced)
         }
         RoleCause::LeaderServes => of_leader(observation) == Some(Production),
         RoleCause::LeaderRetired => of_leader(observation).is_some_and(GroupRole::awaits_order),
-        RoleCause::Follows => twin.map_or_else(|| awaits_leader(observation), |it| !it.leads()),
+        RoleCause::Follows => {
+            twin.map_or_else(|| awaits_leader(observation), |state| !state.leads())
+        }
         RoleCause::Leads => {
             twin.map_or_else(|| !awaits_leader(observation), TwinState::takes_writes)
         }
         RoleCause::Superseded => {
-            let is_marked = as_production.is_some_and(|it| it.switched);
+            let is_marked = as_production.is_some_and(|upgrade| upgrade.switched);
             fence == Some(FenceState::Kept) || is_marked && twin == Some(TwinState::Following)
         }
         RoleCause::Replaced => {
-            let is_retired = observation.running_cutover().is_some_and(|it| it.retired);
+            let is_retired = observation.running_cutover().is_some_and(|cutover| cutover.retired);
             let others = &observation.other_versions;
             let comes_late =
                 is_beginning(observation) && (is_retired || others.iter().any(has_had_the_users));
             // Users went back to another version while this group did not exist.
             let is_abandoned = observation.has_had_databases()
                 && observation.upgrade.is_none()
-                && name_in_use(observation).is_some_and(|it| it.state == VersionState::Reopened);
+                && name_in_use(observation)
+                    .is_some_and(|other| other.state == VersionState::Reopened);
             (comes_late || is_abandoned) && !is_reopening(observation)
         }
     }
@@ -189,18 +195,18 @@ pub fn is_replaced_now(observation: &Observation) -> bool {
 /// The other version that has the Services of the database's name, and may have users.
 pub fn name_in_use(observation: &Observation) -> Option<&OtherVersion> {
     let mut others = observation.other_versions.iter();
-    others.find(|it| it.has_name.is_some() && it.state.may_have_users())
+    others.find(|other| other.has_name.is_some() && other.state.may_have_users())
 }
 
 /// Whether `spec.serverObjects.reinstate` names the recorded role.
 pub fn is_reinstatement_ordered(observation: &Observation) -> bool {
     let ordered = observation.group.managed.reinstate;
-    observation.recorded_role().is_some_and(|it| ordered == Some(it.since))
+    observation.recorded_role().is_some_and(|recorded| ordered == Some(recorded.since))
 }
 
 /// Whether a person has ordered a retired group to open again, and nothing keeps it closed.
 pub fn is_reopening(observation: &Observation) -> bool {
-    observation.recorded_role().is_some_and(|it| it.name == Retired)
+    observation.recorded_role().is_some_and(|recorded| recorded.name == Retired)
         && is_reinstatement_ordered(observation)
         && (observation.upgrade.is_none() || observation.upgrade_gone)
         && observation.running_cutover().is_none()
@@ -227,7 +233,7 @@ fn twin_state(observation: &Observation) -> Option<TwinState> {
 /// Whether a new group is to follow a twin that it has not met yet.
 fn awaits_leader(observation: &Observation) -> bool {
     let is_second =
-        observation.twin_spec().is_some_and(|it| it.first_leader != observation.group.name);
+        observation.twin_spec().is_some_and(|spec| spec.first_leader != observation.group.name);
     is_second && !observation.has_had_databases()
 }
 
@@ -237,14 +243,14 @@ fn of_leader(observation: &Observation) -> Option<GroupRole> {
     let counts = twin_state(observation) == Some(TwinState::Following)
         && observation.twin.silence.is_none()
         && reading.age.max(reading.heartbeat_age) <= LEADER_ROLE_MAX_AGE
-        && reading.row.record.as_ref().is_some_and(|it| it.state.leads());
+        && reading.row.record.as_ref().is_some_and(|record| record.state.leads());
     reading.heartbeat.as_ref()?.role.filter(|_| counts)
 }
 
 /// What the record has to say. `None`: the first role waits for a fact.
 pub fn to_record(observation: &Observation) -> Option<RoleRecord> {
     let name = of(observation);
-    let was_retired = observation.recorded_role().is_some_and(|it| it.name == Retired);
+    let was_retired = observation.recorded_role().is_some_and(|recorded| recorded.name == Retired);
     let cause = changed(observation).1;
     let new = RoleRecord {
         replaced: cause == Some(RoleCause::Replaced),

@@ -15,14 +15,14 @@ use crate::model::{GroupName, GroupRole, Message, claim};
 /// The later version of which it is not known yet whether it has the users.
 pub fn awaited(observation: &Observation) -> Option<&OtherVersion> {
     let waits = role::is_beginning(observation) && role::of(observation) == GroupRole::Production;
-    let is_unknown = |it: &&OtherVersion| it.is_later && it.state == VersionState::Unknown;
+    let is_unknown = |other: &&OtherVersion| other.is_later && other.state == VersionState::Unknown;
     observation.other_versions.iter().find(is_unknown).filter(|_| waits)
 }
 
 /// Whether the group's users were on another version already when it came up.
 pub fn is_replaced(observation: &Observation) -> bool {
     role::of(observation) == GroupRole::Retired
-        && (observation.recorded_role().is_some_and(|it| it.replaced)
+        && (observation.recorded_role().is_some_and(|role| role.replaced)
             || role::is_replaced_now(observation))
 }
 
@@ -33,7 +33,7 @@ pub fn withholds_databases(observation: &Observation) -> bool {
 
 /// Whether users may be on another group, so that this one creates no `-rw` and `-ro`.
 pub fn withholds_services(observation: &Observation) -> bool {
-    let is_reopened = observation.recorded_role().is_some_and(|it| it.reopened);
+    let is_reopened = observation.recorded_role().is_some_and(|role| role.reopened);
     role::of(observation) == GroupRole::Retired && !is_reopened
         || awaited(observation).is_some()
         || awaits_stored_role(observation)
@@ -91,7 +91,7 @@ pub fn problem(observation: &Observation) -> Option<(Reason, Message)> {
     if let Some(lost) = lost(observation) {
         return Some((Reason::NewVersionLost, lost));
     }
-    let online = observation.other_versions.iter().find(|it| is_online(it))?;
+    let online = observation.other_versions.iter().find(|other| is_online(other))?;
     let message = Message::with_remedy(
         format!(
             "the users of this database are on AvailabilityGroup {}, so this group stays empty",
@@ -109,10 +109,11 @@ fn is_online(other: &OtherVersion) -> bool {
 
 /// The later version whose clients this group has got, only because it came first.
 pub fn later_with_data(observation: &Observation) -> Option<&OtherVersion> {
-    let is_later =
-        |it: &&OtherVersion| it.is_later && it.wants_name && it.has_name.is_none() && is_online(it);
+    let is_later = |other: &&OtherVersion| {
+        other.is_later && other.wants_name && other.has_name.is_none() && is_online(other)
+    };
     let later = observation.other_versions.iter().find(is_later)?;
-    let is_chosen = observation.recorded_role().is_some_and(|it| it.reopened);
+    let is_chosen = observation.recorded_role().is_some_and(|role| role.reopened);
     (keeps_name(observation) && !is_chosen).then_some(later)
 }
 
@@ -133,10 +134,13 @@ fn conflict(observation: &Observation) -> Option<Message> {
 /// The message of a retired group when no version has the users.
 fn lost(observation: &Observation) -> Option<Message> {
     let others = &observation.other_versions;
-    if !others.iter().all(|it| matches!(it.state, VersionState::Deleted | VersionState::Empty)) {
+    if !others
+        .iter()
+        .all(|other| matches!(other.state, VersionState::Deleted | VersionState::Empty))
+    {
         return None;
     }
-    let holder = others.iter().find_map(|it| Some((it.has_name.as_ref()?, it)));
+    let holder = others.iter().find_map(|other| Some((other.has_name.as_ref()?, other)));
     let (fact, remedy) = match (holder, others.first()) {
         (Some((name, OtherVersion { name: new, state: VersionState::Deleted, .. })), _) => (
             format!("Service {name}-rw leads to AvailabilityGroup {new}, which does not exist"),
@@ -161,7 +165,7 @@ pub fn way_back(observation: &Observation) -> Option<String> {
     if let Some(upgrade) = observation.upgrade.as_ref().filter(|_| !observation.upgrade_gone) {
         return Some(format!("{cost}, see RollingUpgrade {}", upgrade.name));
     }
-    let role = observation.recorded_role().filter(|it| it.name == GroupRole::Retired)?;
+    let role = observation.recorded_role().filter(|role| role.name == GroupRole::Retired)?;
     let order = format!("set spec.serverObjects.reinstate to {}", role.since);
     Some(match role::name_in_use(observation) {
         Some(OtherVersion { name, .. }) if role::is_reinstatement_ordered(observation) => format!(

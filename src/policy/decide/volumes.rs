@@ -35,16 +35,17 @@ fn claims(observation: &Observation) -> impl Iterator<Item = ReplicaClaim<'_>> {
         let mode = modes.into_iter().find(|mode| group.name.stateful_set(*mode) == set)?;
         let replica =
             observation.replicas.iter().find(|(own, _)| names(observation, own).contains(name));
-        Some(ReplicaClaim { name, facts, mode, replica: replica.map(|(_, it)| it) })
+        Some(ReplicaClaim { name, facts, mode, replica: replica.map(|(_, replica)| replica) })
     })
 }
 
 /// The claims that the pod of a replica mounts.
 pub fn names(observation: &Observation, replica: &ReplicaName) -> Vec<String> {
-    let mode = observation.replicas.get(replica).map(|it| it.mode);
+    let mode = observation.replicas.get(replica).map(|replica| replica.mode);
     let settings = mode.and_then(|mode| observation.group.pods.by_mode.get(&mode));
-    let log =
-        settings.is_none_or(|it| it.log_size.is_some()).then(|| claim::name(claim::LOG, replica));
+    let log = settings
+        .is_none_or(|settings| settings.log_size.is_some())
+        .then(|| claim::name(claim::LOG, replica));
     [claim::name(claim::DATA, replica)].into_iter().chain(log).collect()
 }
 
@@ -71,8 +72,9 @@ pub fn risk(observation: &Observation) -> Option<(Reason, Message)> {
 
 /// Names the claims of replicas that are being deleted.
 pub fn terminating(observation: &Observation) -> Option<Message> {
-    let all = claims(observation).filter(|it| it.facts.is_terminating && it.replica.is_some());
-    let names = list(all.map(|it| it.name))?;
+    let all =
+        claims(observation).filter(|claim| claim.facts.is_terminating && claim.replica.is_some());
+    let names = list(all.map(|claim| claim.name))?;
     let cause = format!("PVCs are being deleted, and each is lost when its pod ends: {names}");
     let group = &observation.group;
     // A restart would leave a replica with half of its files.
@@ -97,16 +99,12 @@ pub fn terminating(observation: &Observation) -> Option<Message> {
 pub fn losing_some_claims(observation: &Observation) -> Vec<&ReplicaName> {
     let terminating = |name: &ReplicaName| -> Vec<bool> {
         let claims = names(observation, name).into_iter();
-        claims.filter_map(|it| Some(facts(observation, &it)?.is_terminating)).collect()
+        claims.filter_map(|claim| Some(observation.claim(&claim)?.is_terminating)).collect()
     };
     let losing = observation.wanted().map(|(name, _)| name);
     let losing: Vec<_> = losing.filter(|name| terminating(name).contains(&true)).collect();
     let keeps_one = losing.iter().any(|name| terminating(name).contains(&false));
     if keeps_one { losing } else { vec![] }
-}
-
-fn facts<'a>(observation: &'a Observation, claim: &str) -> Option<&'a ClaimFacts> {
-    observation.claims.as_ref()?.get(claim)
 }
 
 fn lost_logs(observation: &Observation) -> Option<String> {
@@ -117,8 +115,9 @@ fn lost_logs(observation: &Observation) -> Option<String> {
 
 /// Whether a pod that runs would take its claim with it.
 pub fn holds_pods(observation: &Observation) -> bool {
-    claims(observation)
-        .any(|it| it.facts.is_terminating && it.replica.is_some_and(|it| it.pod.is_present()))
+    claims(observation).any(|claim| {
+        claim.facts.is_terminating && claim.replica.is_some_and(|replica| replica.pod.is_present())
+    })
 }
 
 /// A replica that has never started has no claims yet. The record does not list asynchronous ones.
@@ -134,18 +133,21 @@ fn missing(observation: &Observation) -> Option<Message> {
     let is_awaited = |replica: &Replica| {
         observation.hibernation.is_none() && replica.silent_for < CONTAINER_START_TIMEOUT
     };
-    let replicas =
-        observation.wanted().filter(|(name, it)| has_started(name, it) && !is_awaited(it));
+    let replicas = observation
+        .wanted()
+        .filter(|(name, replica)| has_started(name, replica) && !is_awaited(replica));
     let all = replicas.flat_map(|(name, _)| names(observation, name));
     let missing = list(all.filter(|name| !claims.contains_key(name)))?;
-    let is_whole =
-        |name: &ReplicaName| names(observation, name).iter().all(|it| claims.contains_key(it));
-    let remedy =
-        match observation.wanted().any(|(name, it)| it.mode == Mode::Synchronous && is_whole(name))
-        {
-            true => "let the group run, which reseeds that replica from the others",
-            false => "delete the group, and apply it again with spec.restoreFrom",
-        };
+    let is_whole = |name: &ReplicaName| {
+        names(observation, name).iter().all(|claim| claims.contains_key(claim))
+    };
+    let remedy = match observation
+        .wanted()
+        .any(|(name, replica)| replica.mode == Mode::Synchronous && is_whole(name))
+    {
+        true => "let the group run, which reseeds that replica from the others",
+        false => "delete the group, and apply it again with spec.restoreFrom",
+    };
     Some(Message::with_remedy(
         format!("PVCs do not exist: {missing}"),
         format!(
@@ -168,8 +170,8 @@ pub fn with_wrong_owner(observation: &Observation) -> impl Iterator<Item = (&str
         false => claim.facts.is_owned,
     };
     claims(observation)
-        .filter(move |it| !it.facts.is_terminating && is_wrong(it))
-        .map(|it| (it.name, it.mode))
+        .filter(move |claim| !claim.facts.is_terminating && is_wrong(claim))
+        .map(|claim| (claim.name, claim.mode))
 }
 
 fn not_retained(observation: &Observation) -> Option<Message> {
@@ -186,8 +188,9 @@ fn not_retained(observation: &Observation) -> Option<Message> {
 }
 
 fn other_owners(observation: &Observation) -> Option<Message> {
-    let foreign = claims(observation)
-        .filter_map(|it| Some(format!("{} (with {})", it.name, it.facts.other_owner.as_ref()?)));
+    let foreign = claims(observation).filter_map(|claim| {
+        Some(format!("{} (with {})", claim.name, claim.facts.other_owner.as_ref()?))
+    });
     if let Some(foreign) = list(foreign) {
         return Some(Message::with_remedy(
             format!("PVCs are deleted with another object than the group: {foreign}"),
@@ -195,15 +198,15 @@ fn other_owners(observation: &Observation) -> Option<Message> {
         ));
     }
     let names = list(with_wrong_owner(observation).map(|(name, _)| name))?;
-    (observation.group.pods.delete_volumes)
-        .then(|| format!("deletionPolicy is Delete, and is being applied to {names}"))
-        .map(Message::from)
+    let message = format!("deletionPolicy is Delete, and is being applied to {names}");
+    observation.group.pods.delete_volumes.then(|| message.into())
 }
 
 /// The claims that no replica mounts.
 pub fn unused(observation: &Observation) -> impl Iterator<Item = &str> {
-    let unused = claims(observation).filter(|it| it.replica.is_none() && !it.facts.is_terminating);
-    unused.map(|it| it.name)
+    let unused =
+        claims(observation).filter(|claim| claim.replica.is_none() && !claim.facts.is_terminating);
+    unused.map(|claim| claim.name)
 }
 
 fn left_over(observation: &Observation) -> Option<Message> {
@@ -216,10 +219,12 @@ fn left_over(observation: &Observation) -> Option<Message> {
 
 /// What a deletion of the group would do to its volumes now.
 pub fn policy_in_force(observation: &Observation) -> &'static str {
-    let is_in_doubt = |it: ReplicaClaim<'_>| {
-        it.facts.other_owner.is_some() || it.facts.is_terminating && it.replica.is_some()
+    let is_in_doubt = |claim: ReplicaClaim<'_>| {
+        claim.facts.other_owner.is_some() || claim.facts.is_terminating && claim.replica.is_some()
     };
-    if observation.group.pods.delete_volumes || claims(observation).any(|it| it.facts.is_owned) {
+    if observation.group.pods.delete_volumes
+        || claims(observation).any(|claim| claim.facts.is_owned)
+    {
         "Delete"
     } else if observation.claims.is_none() || claims(observation).any(is_in_doubt) {
         "Unknown"
@@ -230,28 +235,25 @@ pub fn policy_in_force(observation: &Observation) -> &'static str {
 
 /// Whether the primary is seen to have everything that is on the volumes of a replica.
 pub fn is_expendable(observation: &Observation, name: &ReplicaName) -> bool {
-    let Some(view) = View::of(observation).filter(|it| it.record.is_settled()) else {
+    let Some(view) = View::of(observation).filter(|view| view.record.is_settled()) else {
         return false;
     };
     let has_nothing_else =
-        view.facts(name).is_some_and(|it| it.databases.values().all(|it| it.in_group));
-    let is_suspended =
-        view.member(name).is_some_and(|it| it.databases.values().any(|it| it.left_behind));
+        view.facts(name).is_some_and(|own| own.databases.values().all(|copy| copy.in_group));
+
     name != view.record.primary()
         && view.primary_serves()
         && view.is_following(name)
         && has_nothing_else
-        && !is_suspended
+        && !databases::has_left_behind(&view, name)
         && databases::offline(&view).next().is_none()
 }
 
 /// Whether a step restarts a pod whose claim would then go, with data that no other replica has.
 pub fn loses_data(observation: &Observation, step: &Step) -> bool {
     let Step::DeletePod(name) = step else { return false };
-    let is_terminating = |claim: &String| {
-        let facts = observation.claims.as_ref().and_then(|all| all.get(claim));
-        facts.is_some_and(|facts| facts.is_terminating)
-    };
+    let is_terminating =
+        |claim: &String| observation.claim(claim).is_some_and(|facts| facts.is_terminating);
     names(observation, name).iter().any(is_terminating) && !is_expendable(observation, name)
 }
 

@@ -413,13 +413,14 @@ pub struct PodSettings {
 impl PodSettings {
     /// Seconds that a pod has to stop. By default, the checkpoint of a large buffer pool fits.
     pub fn termination_grace_seconds(&self) -> u32 {
-        let seconds = self.pod.get("terminationGracePeriodSeconds").and_then(|it| it.as_u64());
-        seconds.and_then(|it| it.try_into().ok()).unwrap_or(1_800)
+        let seconds =
+            self.pod.get("terminationGracePeriodSeconds").and_then(|value| value.as_u64());
+        seconds.and_then(|value| value.try_into().ok()).unwrap_or(1_800)
     }
 
     /// The items of a list in [`Self::pod`].
     pub fn items(&self, field: &str) -> impl Iterator<Item = serde_json::Value> {
-        self.pod.get(field).and_then(|it| it.as_array()).into_iter().flatten().cloned()
+        self.pod.get(field).and_then(|value| value.as_array()).into_iter().flatten().cloned()
     }
 
     /// The value of `MSSQL_MEMORY_LIMIT_MB`: four fifths of the container's limit. SQL Server takes
@@ -442,10 +443,16 @@ impl Group {
 
     /// The variable `TZ` of the synchronous replicas.
     pub fn time_zone(&self) -> String {
-        let variables =
-            self.pods.by_mode.get(&Mode::Synchronous).into_iter().flat_map(|it| it.items("env"));
-        let zone = variables.filter(|it| it.get("name").is_some_and(|name| name == "TZ")).last();
-        zone.as_ref().and_then(|it| it.get("value")?.as_str()).unwrap_or("UTC").into()
+        let variables = self
+            .pods
+            .by_mode
+            .get(&Mode::Synchronous)
+            .into_iter()
+            .flat_map(|settings| settings.items("env"));
+        let zone = variables
+            .filter(|variable| variable.get("name").is_some_and(|name| name == "TZ"))
+            .last();
+        zone.as_ref().and_then(|variable| variable.get("value")?.as_str()).unwrap_or("UTC").into()
     }
 
     /// Whether the edition supports basic availability groups only: two replicas with data, one
@@ -456,7 +463,10 @@ impl Group {
 
     /// The databases that the operator creates and adds to the group, in the order of the spec.
     pub fn managed(&self) -> impl Iterator<Item = &DatabaseName> {
-        self.databases.iter().filter(|it| it.management == Management::Managed).map(|it| &it.name)
+        self.databases
+            .iter()
+            .filter(|database| database.management == Management::Managed)
+            .map(|database| &database.name)
     }
 
     /// The number of synchronous replicas that the spec asks for.

@@ -51,9 +51,8 @@ pub fn remedies(view: &View<'_>, reason: Reason, available: Reason) -> Option<Ve
             vec![Remedy::command("let Quorate manage it again", plugin(view, "resume", ""))]
         }
         (Reason::Hibernated, _) => {
-            vec![
-                Remedy::command("start its pods", plugin(view, "wake", "")).only_if("it is needed"),
-            ]
+            let wake = Remedy::command("start its pods", plugin(view, "wake", ""));
+            vec![wake.only_if("it is needed")]
         }
         (Reason::ManualFailoverOnly | Reason::AntiFlap, _) => fail_over(),
         _ if NO_ELECTION.contains(&reason) => for_election(view),
@@ -97,7 +96,7 @@ fn first_of<'a>(view: &View<'_>, names: impl Iterator<Item = &'a ReplicaName>) -
 /// Voters come first.
 fn for_any_replica(view: &View<'_>) -> Vec<Remedy> {
     let of = |votes: bool| {
-        let names = view.needed().filter(|(_, it)| it.mode.votes() == votes);
+        let names = view.needed().filter(|(_, replica)| replica.mode.votes() == votes);
         first_of(view, names.map(|(name, _)| name))
     };
     let of_voters = of(true);
@@ -149,7 +148,7 @@ fn for_election(view: &View<'_>) -> Vec<Remedy> {
         };
     }
     let mut remedies = first_of(view, silent.iter().copied());
-    if remedies.iter().all(|it| it.condition.is_some()) {
+    if remedies.iter().all(|remedy| remedy.condition.is_some()) {
         let names = list(&silent).unwrap_or_default();
         remedies.insert(0, Remedy::by_hand(format!("wait for {names} to answer, and look again")));
         // A replica that is starting is worth the wait.
@@ -158,8 +157,8 @@ fn for_election(view: &View<'_>) -> Vec<Remedy> {
         }
     }
     remedies.extend(former_commit_quorum(view));
-    remedies
-        .extend(force.map(|it| it.only_if("the others are down, and cannot come back in time")));
+    let condition = "the others are down, and cannot come back in time";
+    remedies.extend(force.map(|remedy| remedy.only_if(condition)));
     remedies
 }
 
@@ -169,16 +168,15 @@ fn old_volumes() -> Remedy {
 
 fn has_no_database(view: &View<'_>) -> bool {
     let observation = view.observation;
-    let mut with_data = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
+    let mut answers = observation.data_replicas().map(|(_, replica)| replica.facts());
     !observation.known_databases.is_empty()
-        && with_data.all(|(_, it)| it.facts().is_some_and(|it| it.databases.is_empty()))
+        && answers.all(|facts| facts.is_some_and(|facts| facts.databases.is_empty()))
 }
 
 /// A restore is advised only if every replica is seen to be empty.
 fn for_lost_volumes(view: &View<'_>) -> Vec<Remedy> {
     let observation = view.observation;
-    let with_data = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
-    let silent = with_data.filter(|(_, replica)| replica.facts().is_none());
+    let silent = observation.data_replicas().filter(|(_, replica)| replica.facts().is_none());
     let of_silent = first_of(view, silent.map(|(name, _)| name));
     if !of_silent.is_empty() {
         return of_silent;

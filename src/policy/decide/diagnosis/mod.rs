@@ -57,7 +57,7 @@ pub fn of(view: &View<'_>, reason: Reason, message: &Message, available: &Condit
     diagnosis
 }
 
-/// Adds what the conditions `Ready` and `Available` do not speak of.
+/// Adds spec errors and damaged pages, which conditions `Ready` and `Available` do not report.
 pub fn complete(view: &View<'_>, mut diagnosis: Diagnosis, reason: Reason) -> Diagnosis {
     let observation = view.observation;
     if let Some(error) = &observation.spec_error {
@@ -87,7 +87,7 @@ fn general(advice: &str) -> Remedy {
     Remedy::by_hand(action)
 }
 
-/// Those with a condition become the alternatives.
+/// Sets the first unconditional remedy. Remedies with a condition become the alternatives.
 fn prescribe(diagnosis: &mut Diagnosis, remedies: Vec<Remedy>) {
     let (alternatives, others): (Vec<_>, Vec<_>) =
         remedies.into_iter().partition(|remedy| remedy.condition.is_some());
@@ -98,7 +98,7 @@ fn prescribe(diagnosis: &mut Diagnosis, remedies: Vec<Remedy>) {
 fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
     // A primary that reports an error of its own may go on taking commits.
     let is_open = view.primary_facts().is_some_and(|facts| {
-        facts.databases.values().all(|it| !it.in_group || it.state == "ONLINE")
+        facts.databases.values().all(|database| !database.in_group || database.state == "ONLINE")
     });
     if available.reason == Reason::PrimaryUnhealthy && view.primary_serves() && is_open {
         return None;
@@ -108,26 +108,20 @@ fn can_write(view: &View<'_>, available: &Condition) -> Option<bool> {
 
 /// A stage has a primary, but admits clients only once its upgrade has opened it.
 fn is_closed_stage(view: &View<'_>) -> bool {
-    let upgrade = view.observation.upgrade.as_ref();
-    let fence = upgrade.and_then(|upgrade| upgrade.stage_fence.as_ref());
     role::of(view.observation) == GroupRole::Stage
-        && !fence.is_some_and(|fence| fence.state == StageState::Open)
+        && view.observation.stage_state() != Some(StageState::Open)
 }
 
 fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> Option<bool> {
     if databases::are_all_restoring(view) {
         return Some(false);
     }
-    if is_closed_stage(view) {
-        let fence = view.observation.upgrade.as_ref().and_then(|it| it.stage_fence.as_ref());
-        if !fence.is_some_and(|fence| fence.state == StageState::ReadOnly) {
-            return Some(false);
-        }
+    if is_closed_stage(view) && view.observation.stage_state() != Some(StageState::ReadOnly) {
+        return Some(false);
     }
-    let has_reader =
-        view.observation.routed.readable.iter().any(|name| {
-            view.member(name).is_some_and(|it| it.role == Role::Secondary && it.connected)
-        });
+    let has_reader = view.observation.routed.readable.iter().any(|name| {
+        view.member(name).is_some_and(|group| group.role == Role::Secondary && group.connected)
+    });
     if has_reader || available.status == Some(true) {
         return Some(true);
     }
@@ -135,7 +129,7 @@ fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> 
     let is_partial = [Reason::ConfigurationQuorumLost, Reason::PrimaryUnhealthy, Reason::LogFull];
     let has_open_database = available.reason == Reason::NotOnline
         && view.primary_facts().is_some_and(|facts| {
-            facts.databases.values().any(|it| it.in_group && it.state == "ONLINE")
+            facts.databases.values().any(|database| database.in_group && database.state == "ONLINE")
         });
     let is_partial = is_partial.contains(&available.reason) && view.primary_serves();
     can_write.filter(|_| !is_partial && !has_open_database)

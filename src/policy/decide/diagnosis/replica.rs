@@ -80,23 +80,16 @@ fn of_refused(view: &View<'_>, name: &ReplicaName, error: &str) -> Remedy {
         let is_in_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
         rest.split(|c| !is_in_name(c)).next().unwrap_or_default()
     });
-    match quota.filter(|quota| quota.starts_with(char::is_alphanumeric)) {
-        Some(quota) => Remedy::command(
-            format!("raise quota {quota}"),
-            kubectl(view, &format!("edit resourcequota {quota}")),
-        ),
-        // The words of the LimitRanger admission plugin.
-        None if ["usage per Container is", "usage per Pod is"]
-            .iter()
-            .any(|it| error.contains(it)) =>
-        {
-            let action = format!("widen the LimitRange that refuses {name}");
-            Remedy::command(action, kubectl(view, "edit limitrange"))
-        }
-        None => {
-            Remedy::by_hand(format!("exempt {name} from the policy or webhook that refuses it"))
-        }
+    if let Some(quota) = quota.filter(|quota| quota.starts_with(char::is_alphanumeric)) {
+        let command = kubectl(view, &format!("edit resourcequota {quota}"));
+        return Remedy::command(format!("raise quota {quota}"), command);
     }
+    // The words of the LimitRanger admission plugin.
+    if error.contains("usage per Container is") || error.contains("usage per Pod is") {
+        let action = format!("widen the LimitRange that refuses {name}");
+        return Remedy::command(action, kubectl(view, "edit limitrange"));
+    }
+    Remedy::by_hand(format!("exempt {name} from the policy or webhook that refuses it"))
 }
 
 /// For a pod whose SQL Server does not run.
@@ -125,7 +118,7 @@ fn of_stopped(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Vec<Rem
         format!("read why SQL Server exits on {name}, and correct that"),
         kubectl(view, &format!("logs {name} -c mssql --previous")),
     );
-    let rebuild = rebuild(view, name).map(|it| it.only_if("its volume is damaged"));
+    let rebuild = rebuild(view, name).map(|remedy| remedy.only_if("its volume is damaged"));
     [read].into_iter().chain(rebuild).collect()
 }
 
@@ -179,14 +172,14 @@ fn release_commits(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
          commits"
     );
     let is_needed =
-        view.synchronized_secondaries().any(|it| it == name) && others < own.commit_quorum;
+        view.synchronized_secondaries().any(|other| other == name) && others < own.commit_quorum;
     is_needed.then(|| Remedy::command(action, set_commit_quorum(view, others)))
 }
 
 /// The end of an action that replaces the copies of a replica.
 fn loss(view: &View<'_>, name: &ReplicaName) -> String {
-    let is_left_behind = view.record.left_behind.contains_key(name)
-        || view.member(name).is_some_and(|it| it.databases.values().any(|it| it.left_behind));
+    let is_left_behind =
+        view.record.left_behind.contains_key(name) || databases::has_left_behind(view, name);
     if is_left_behind { format!(", {LOSES_COMMITS}") } else { String::new() }
 }
 
@@ -203,7 +196,7 @@ fn of_answering(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
         return rebuild(view, name);
     }
     if health::symptom(view.observation, name)
-        .is_some_and(|it| it.level < HealthCheckLevel::Database)
+        .is_some_and(|symptom| symptom.level < HealthCheckLevel::Database)
     {
         return Some(restart(view, name));
     }
@@ -220,11 +213,11 @@ fn of_answering(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
             list(&broken)?,
             loss(view, name)
         );
-        let statement = |it: &str| format!("ALTER DATABASE {it} SET HADR OFF; DROP DATABASE {it};");
+        let statement = |db: &str| format!("ALTER DATABASE {db} SET HADR OFF; DROP DATABASE {db};");
         let command = sql(view, name, &broken, statement);
         return can_reseed(view, name).then(|| Remedy::command(action, command));
     }
-    let resume = |it: &str| format!("ALTER DATABASE {it} SET HADR RESUME;");
+    let resume = |db: &str| format!("ALTER DATABASE {db} SET HADR RESUME;");
     let left_behind = databases::left_behind(view, name);
     if !left_behind.is_empty() {
         let action = format!(
@@ -240,6 +233,6 @@ fn of_answering(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
     let outside = databases::blocking_copies(view, name);
     let action =
         format!("if this lasts two minutes, drop {} on {name} to reseed it", list(&outside)?);
-    let command = sql(view, name, &outside, |it| format!("DROP DATABASE {it};"));
+    let command = sql(view, name, &outside, |db| format!("DROP DATABASE {db};"));
     can_reseed(view, name).then(|| Remedy::command(action, command))
 }

@@ -352,44 +352,30 @@ impl Election {
     /// primary. A group that took over from its twin has only the twin's log on them.
     pub fn may_discard(&self) -> bool {
         self.cause.forced.as_ref().is_some_and(|forced| forced.resume)
-            || self.twin.as_ref().is_some_and(|it| it.resumes)
+            || self.twin.as_ref().is_some_and(|twin| twin.resumes)
     }
 
     /// Settles the election. After a forced failover, voters that do not follow the new primary yet
     /// are recorded as left behind.
     pub fn settle(&self, process: Option<Process>, followers: BTreeSet<ReplicaName>) -> Self {
         let primary = self.primary().clone();
-        let mut left_behind = self.left_behind.clone();
-        let mut voters = self.voters.clone();
-        let mut twin = self.twin.clone();
+        let mut record = self.clone();
+        if self.cause.forced.is_some() {
+            record.candidates.clear();
+            record.removed.clear();
+        }
         if self.cause.forced.is_some() && !self.is_settled() {
-            if let Some(twin) = twin.as_mut().filter(|twin| twin.resumes) {
+            if let Some(twin) = record.twin.as_mut().filter(|twin| twin.resumes) {
                 (twin.resumes, twin.serial) = (false, twin.serial.saturating_add(1));
             }
-            let left = voters.iter().filter(|name| **name != primary && !followers.contains(*name));
-            left_behind.extend(left.map(|name| (name.clone(), self.epoch)));
-            voters.insert(primary.clone());
-            voters.retain(|name| !left_behind.contains_key(name));
+            let left =
+                self.voters.iter().filter(|name| **name != primary && !followers.contains(*name));
+            record.left_behind.extend(left.map(|name| (name.clone(), self.epoch)));
+            record.voters.insert(primary.clone());
+            record.voters.retain(|name| !record.left_behind.contains_key(name));
         }
-        Self {
-            voters,
-            left_behind,
-            twin,
-            phase: Phase::Settled(Leadership { primary, process, followers }),
-            refused: BTreeMap::new(),
-            candidates: if self.cause.forced.is_some() {
-                BTreeSet::new()
-            } else {
-                self.candidates.clone()
-            },
-            removed: if self.cause.forced.is_some() {
-                BTreeMap::new()
-            } else {
-                self.removed.clone()
-            },
-            bootstrapping: false,
-            ..self.clone()
-        }
+        let phase = Phase::Settled(Leadership { primary, process, followers });
+        Self { phase, refused: BTreeMap::new(), bootstrapping: false, ..record }
     }
 
     /// Removes all times, if they were not measured or there was no change of the primary.

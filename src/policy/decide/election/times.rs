@@ -40,9 +40,7 @@ impl Times {
 
     /// How long there had been no primary at one of these times.
     pub fn outage_at(&self, moment: Option<i64>) -> Duration {
-        let both = moment.zip(self.suspected);
-        let millis = both.map_or(0, |(moment, suspected)| moment.saturating_sub(suspected));
-        Duration::from_millis(u64::try_from(millis).unwrap_or_default())
+        moment.zip(self.suspected).map_or(Duration::ZERO, |(end, start)| between(start, end))
     }
 
     /// How long each part took. `routed` is when the Services led to the new primary. Parts whose
@@ -60,12 +58,14 @@ impl Times {
         let mut parts = Vec::new();
         for (part, end) in ends {
             let (Some(from), Some(end)) = (before, end) else { continue };
-            parts.push((
-                part,
-                Duration::from_millis(u64::try_from(end.saturating_sub(from)).unwrap_or(0)),
-            ));
+            parts.push((part, between(from, end)));
             before = Some(end);
         }
         parts
     }
+}
+
+/// The time between two moments in milliseconds. Zero if `end` comes first.
+fn between(start: i64, end: i64) -> Duration {
+    Duration::from_millis(u64::try_from(end.saturating_sub(start)).unwrap_or_default())
 }

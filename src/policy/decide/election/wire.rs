@@ -2,7 +2,11 @@
 
 use super::{Cause, Election, Leadership, OldPrimary, Phase};
 use crate::model::{ReplicaName, SequenceNumber, election::WrittenElection};
-use std::{collections::BTreeMap, error::Error};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::identity,
+    error::Error,
+};
 
 impl From<Election> for WrittenElection {
     fn from(election: Election) -> Self {
@@ -22,10 +26,10 @@ impl From<Election> for WrittenElection {
         Self {
             epoch: election.epoch.cast_signed(),
             serial: Some(election.serial.cast_signed()).filter(|serial| *serial > 0),
-            former_primaries: by_text(election.former_primaries),
+            former_primaries: by_text(election.former_primaries, identity),
             changing_voters: election.changing_voters.into_iter().map(text).collect(),
             group_id: election.group_id,
-            volumes: by_text(election.volumes),
+            volumes: by_text(election.volumes, identity),
             progress: election.progress,
             state,
             previous: unsettled.then(|| text(last.primary)),
@@ -34,11 +38,7 @@ impl From<Election> for WrittenElection {
             old_primary: old_primary.map(|old| old.to_string()),
             number: number.map(|number| number.0),
             followers: last.followers.into_iter().map(text).collect(),
-            refused: election
-                .refused
-                .into_iter()
-                .map(|(name, number)| (text(name), number.0))
-                .collect(),
+            refused: by_text(election.refused, |number| number.0),
             voters: election.voters.into_iter().map(text).collect(),
             commit_quorum: election.commit_quorum.cast_signed(),
             bootstrapping: election.bootstrapping,
@@ -49,11 +49,7 @@ impl From<Election> for WrittenElection {
             forced,
             again,
             unhealthy,
-            left_behind: election
-                .left_behind
-                .into_iter()
-                .map(|(name, at)| (text(name), at.cast_signed()))
-                .collect(),
+            left_behind: by_text(election.left_behind, u64::cast_signed),
             starts_endpoint_first: election.starts_endpoint_first,
             times: election.times,
             twin: election.twin,
@@ -64,7 +60,7 @@ impl From<Election> for WrittenElection {
             candidates: election.candidates.into_iter().map(text).collect(),
             restarted: election.restarted,
             retirement: election.retirement,
-            removed: election.removed.into_iter().map(|(who, claim)| (text(who), claim)).collect(),
+            removed: by_text(election.removed, identity),
             ..Self::default()
         }
     }
@@ -108,12 +104,19 @@ fn with_former_primary(mut wire: WrittenElection) -> WrittenElection {
 
 type Wrong = Box<dyn Error>;
 
-fn by_text<T>(map: BTreeMap<ReplicaName, T>) -> BTreeMap<String, T> {
-    map.into_iter().map(|(name, value)| (name.to_string(), value)).collect()
+fn by_text<T, U>(map: BTreeMap<ReplicaName, T>, write: fn(T) -> U) -> BTreeMap<String, U> {
+    map.into_iter().map(|(name, value)| (name.to_string(), write(value))).collect()
 }
 
-fn by_name<T>(map: BTreeMap<String, T>) -> Result<BTreeMap<ReplicaName, T>, Wrong> {
-    map.into_iter().map(|(name, value)| Ok((ReplicaName::new(name)?, value))).collect()
+fn by_name<T, U>(
+    map: BTreeMap<String, T>,
+    read: fn(T) -> Result<U, Wrong>,
+) -> Result<BTreeMap<ReplicaName, U>, Wrong> {
+    map.into_iter().map(|(name, value)| Ok((ReplicaName::new(name)?, read(value)?))).collect()
+}
+
+fn names(texts: impl IntoIterator<Item = String>) -> Result<BTreeSet<ReplicaName>, Wrong> {
+    texts.into_iter().map(|text| Ok(ReplicaName::new(text)?)).collect()
 }
 
 impl TryFrom<WrittenElection> for Election {
@@ -127,13 +130,10 @@ impl TryFrom<WrittenElection> for Election {
         let last = Leadership {
             primary: previous.clone().unwrap_or_else(|| primary.clone()),
             process: wire.process,
-            followers: wire.followers.into_iter().map(name).collect::<Result<_, _>>()?,
+            followers: names(wire.followers)?,
         };
-        let phase = match (
-            wire.state.as_str(),
-            previous,
-            wire.old_primary.map(|old| old.parse()).transpose()?,
-        ) {
+        let old_primary = wire.old_primary.map(|old| old.parse()).transpose()?;
+        let phase = match (wire.state.as_str(), previous, old_primary) {
             ("Open", previous, Some(old_primary)) => {
                 Phase::Open { unsettled: previous.map(|_| primary), last, old_primary }
             }
@@ -148,28 +148,16 @@ impl TryFrom<WrittenElection> for Election {
         };
         let from = wire.from.map(name).transpose()?;
         let target = wire.target.map(name).transpose()?;
-        let refused = wire
-            .refused
-            .into_iter()
-            .map(|(replica, number)| Ok((name(replica)?, SequenceNumber(number))));
-        let left_behind = wire
-            .left_behind
-            .into_iter()
-            .map(|(replica, epoch)| Ok((name(replica)?, epoch.try_into()?)));
         Ok(Self {
             epoch: wire.epoch.try_into()?,
             serial: wire.serial.unwrap_or_default().try_into()?,
-            former_primaries: by_name(wire.former_primaries)?,
-            changing_voters: wire
-                .changing_voters
-                .into_iter()
-                .map(name)
-                .collect::<Result<_, _>>()?,
+            former_primaries: by_name(wire.former_primaries, Ok)?,
+            changing_voters: names(wire.changing_voters)?,
             group_id: wire.group_id,
-            volumes: by_name(wire.volumes)?,
+            volumes: by_name(wire.volumes, Ok)?,
             progress: wire.progress,
             phase,
-            voters: wire.voters.into_iter().map(name).collect::<Result<_, _>>()?,
+            voters: names(wire.voters)?,
             commit_quorum: wire.commit_quorum.try_into()?,
             bootstrapping: wire.bootstrapping,
             cause: Cause {
@@ -181,8 +169,8 @@ impl TryFrom<WrittenElection> for Election {
                 again: wire.again,
                 unhealthy: wire.unhealthy,
             },
-            refused: refused.collect::<Result<_, Wrong>>()?,
-            left_behind: left_behind.collect::<Result<_, Wrong>>()?,
+            refused: by_name(wire.refused, |number| Ok(SequenceNumber(number)))?,
+            left_behind: by_name(wire.left_behind, |epoch| Ok(epoch.try_into()?))?,
             starts_endpoint_first: wire.starts_endpoint_first,
             times: wire.times,
             twin: wire.twin,
@@ -190,14 +178,10 @@ impl TryFrom<WrittenElection> for Election {
             cutover: wire.cutover,
             role: wire.role,
             awaited_tail: wire.awaited_tail,
-            candidates: wire.candidates.into_iter().map(name).collect::<Result<_, _>>()?,
+            candidates: names(wire.candidates)?,
             restarted: wire.restarted,
             retirement: wire.retirement,
-            removed: wire
-                .removed
-                .into_iter()
-                .map(|(who, claim)| Ok((name(who)?, claim)))
-                .collect::<Result<_, Wrong>>()?,
+            removed: by_name(wire.removed, Ok)?,
         })
     }
 }

@@ -88,12 +88,8 @@ fn adopt(view: &View<'_>) -> Option<Plan> {
     let message = format!(
         "adopted {name} as primary in place of {before}: it was not elected, but has a majority"
     );
-    Some(
-        Plan::new(Reason::PrimaryAdopted, message)
-            .record(record)
-            .announce()
-            .recheck(BUSY_POLL_INTERVAL),
-    )
+    let plan = Plan::new(Reason::PrimaryAdopted, message).record(record).announce();
+    Some(plan.recheck(BUSY_POLL_INTERVAL))
 }
 
 /// Why a primary that answers cannot accept writes any more. `None`: it can, or too few voters
@@ -213,29 +209,20 @@ fn policy(view: &View<'_>) -> Option<Plan> {
         true => format!("; the volume of {} is older than what it had", view.record.primary()),
         false => String::new(),
     };
-    if needs_person && failover.mode == FailoverMode::Manual {
-        return Some(blocked(
-            view,
-            Reason::ManualFailoverOnly,
-            format!("spec.failover.mode is Manual{older}"),
-        ));
-    }
     if needs_person {
-        return Some(blocked(
-            view,
-            Reason::ManualFailoverOnly,
-            format!(
-                "spec.failover.mode is RequireCommitQuorum and the recorded commit quorum is \
-                 0{older}"
-            ),
-        ));
+        let mode = match failover.mode {
+            FailoverMode::Manual => "Manual",
+            _ => "RequireCommitQuorum and the recorded commit quorum is 0",
+        };
+        let message = format!("spec.failover.mode is {mode}{older}");
+        return Some(blocked(view, Reason::ManualFailoverOnly, message));
     }
     // The interval does not apply if the old primary answers again. It only waits for its role, and
     // no client can write until it has one.
-    let since = view
-        .observation
-        .since_unplanned
-        .filter(|since| *since < failover.minimum_interval && !back)?;
+    let since = view.observation.since_unplanned?;
+    if back || since >= failover.minimum_interval {
+        return None;
+    }
     let left = failover.minimum_interval.saturating_sub(since);
     let message = format!(
         "the last unplanned failover was {} s ago, spec.failover.minimumIntervalSeconds is {}",

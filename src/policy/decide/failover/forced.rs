@@ -14,9 +14,7 @@ use crate::{
         observation::{EXPIRED, GroupFacts, Request},
         pages,
         reason::{Effect, Severity},
-        timing::{
-            BUSY_POLL_INTERVAL, SILENT_CANDIDATE_TIMEOUT, STEADY_POLL_INTERVAL, VOTER_TIMEOUT,
-        },
+        timing::{BUSY_POLL_INTERVAL, SILENT_CANDIDATE_TIMEOUT, VOTER_TIMEOUT},
     },
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, election::Forced},
 };
@@ -172,13 +170,9 @@ fn better<'a>(
     target: &ReplicaName,
     number: SequenceNumber,
 ) -> Option<(&'a ReplicaName, SequenceNumber)> {
-    let others = view
-        .observation
-        .members()
-        .filter(|(name, _, group)| *name != target && group.number > number);
-    others
-        .map(|(name, _, group)| (name, group.number))
-        .find(|(name, _)| view.mode_of(name).holds_data() && !view.has_gone_back(name))
+    let numbers = view.observation.members().map(|(name, _, group)| (name, group.number));
+    let mut higher = numbers.filter(|(name, other)| *name != target && *other > number);
+    higher.find(|(name, _)| view.mode_of(name).holds_data() && !view.has_gone_back(name))
 }
 
 /// Decides during an election that a user forces. The voters that answer are counted, then the
@@ -208,22 +202,17 @@ pub fn open(view: &View<'_>, old_primary: OldPrimary, forced: &Forced) -> Plan {
 
 fn close(view: &View<'_>, why: &str) -> Plan {
     let message = format!("election {} closed: {why}", view.record.epoch);
-    Plan::new(Reason::ElectionClosed, message)
-        .record(view.record.close(view.next_epoch()))
-        .recheck(STEADY_POLL_INTERVAL)
+    Plan::new(Reason::ElectionClosed, message).record(view.record.close(view.next_epoch()))
 }
 
 /// What is known about the replicas when one is forced: their sequence numbers, where their logs
 /// end, and which replicas did not answer.
 fn evidence(view: &View<'_>) -> String {
     let seen = view.observation.members().map(|(name, _, group)| {
-        let logs = group
-            .databases
-            .iter()
-            .filter_map(|(database, copy)| Some((database, copy.end_of_log.as_ref()?)));
-        let logs: Vec<_> =
-            logs.map(|(database, end)| format!(", {database} log ends at {end}")).collect();
-        format!("{name} at {}{}", group.number, logs.concat())
+        let logs = group.databases.iter().filter_map(|(database, copy)| {
+            Some(format!(", {database} log ends at {}", copy.end_of_log.as_ref()?))
+        });
+        format!("{name} at {}{}", group.number, String::from_iter(logs))
     });
     let seen: Vec<_> = seen.collect();
     let missing = view.missing_in_words().unwrap_or_else(|| "none".into());

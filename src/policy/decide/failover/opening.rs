@@ -5,7 +5,6 @@ use crate::decide::{
     diagnose::View,
     election::{Cause, OldPrimary},
     maintain::{connection, housekeeping, setup},
-    timing::STEADY_POLL_INTERVAL,
 };
 use crate::model::{Message, quorum::Quorum};
 
@@ -22,7 +21,7 @@ pub fn blocked(view: &View<'_>, reason: Reason, numbers: impl Into<Message>) -> 
         let (reason, message) = refused.unwrap_or((Reason::CannotConnect, message));
         return housekeeping::waiting(view, reason, message);
     }
-    housekeeping::waiting(view, reason, numbers).recheck(STEADY_POLL_INTERVAL)
+    housekeeping::waiting(view, reason, numbers)
 }
 
 /// Writes the next election into the record.

@@ -42,9 +42,7 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
     if elected.is_some() && elected != view.answering_pod(candidate) && number.is_some() {
         return given_up(view, &format!("{candidate} was elected but has a new pod"));
     }
-    let message =
-        format!("election {}: waiting for {candidate} to become primary", view.record.epoch);
-    let wait = Plan::new(Reason::Promoting, message).recheck(BUSY_POLL_INTERVAL);
+    let wait = promoting(view, &format!("waiting for {candidate} to become primary"));
     let memo = view.observation.failover.filter(|memo| memo.epoch == view.record.epoch);
     let sent_after = memo.map(|memo| memo.sent_after).unwrap_or_default();
     let age = view.observation.election_age.saturating_sub(sent_after);
@@ -100,20 +98,25 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
                 && !is_overtaken
                 && may_repeat(view, facts, group) =>
         {
-            let message = format!(
-                "election {}: {candidate} did not become primary; repeating FAILOVER, because the \
-                 replicas may not have been connected yet",
-                view.record.epoch
+            let what = format!(
+                "{candidate} did not become primary; repeating FAILOVER, because the replicas may \
+                 not have been connected yet"
             );
-            let again = failover(view, view.record, candidate, number);
-            Plan::new(Reason::Promoting, message).wave([again]).recheck(BUSY_POLL_INTERVAL)
+            promoting(view, &what).wave([failover(view, view.record, candidate, number)])
         }
-        _ => {
-            let record = view.record.clone().refused();
-            let why = format!("{candidate} was elected but did not become primary");
-            given_up(&View { record: &record, ..*view }, &why)
-        }
+        _ => pass_over(view, &format!("{candidate} was elected but did not become primary")),
     }
+}
+
+fn promoting(view: &View<'_>, what: &str) -> Plan {
+    let message = format!("election {}: {what}", view.record.epoch);
+    Plan::new(Reason::Promoting, message).recheck(BUSY_POLL_INTERVAL)
+}
+
+/// Records that SQL Server refused the candidate, and opens another election.
+fn pass_over(view: &View<'_>, why: &str) -> Plan {
+    let record = view.record.clone().refused();
+    given_up(&View { record: &record, ..*view }, why)
 }
 
 /// Whether a candidate whose promotion has failed gets another FAILOVER in the same election.
@@ -159,12 +162,8 @@ fn refused(
         return given_up(view, &why);
     }
     if !NOT_READY.contains(&error) && may_start_endpoint(view, facts) {
-        return start_endpoint_first(
-            view,
-            candidate,
-            group.number,
-            &format!("refused FAILOVER (error {error})"),
-        );
+        let what = format!("refused FAILOVER (error {error})");
+        return start_endpoint_first(view, candidate, group.number, &what);
     }
     // Format 1 takes every voter OFFLINE in an election, and does not note it.
     let has_old_pod = view.replica(candidate).is_some_and(|replica| replica.pod.has_format_1);
@@ -183,8 +182,7 @@ fn refused(
     if is_going_back(view, candidate) {
         return go_back(view, candidate, group.number, &why);
     }
-    let record = view.record.clone().refused();
-    given_up(&View { record: &record, ..*view }, &why)
+    pass_over(view, &why)
 }
 
 /// Whether SQL Server has refused every candidate of a switchover, and the old primary is elected
@@ -210,7 +208,8 @@ fn go_back(view: &View<'_>, old: &ReplicaName, number: SequenceNumber, why: &str
         format!("check its error log; if this lasts, apply a Forced Failover to {old}"),
     );
     let request = observation.request.as_ref();
-    let request = request.filter(|it| view.record.cause.request.as_ref() == Some(&it.uid));
+    let request =
+        request.filter(|request| view.record.cause.request.as_ref() == Some(&request.uid));
     let answer = request.map(|request| Step::UpdateFailoverStatus {
         request: request.name.clone(),
         epoch: Some(view.record.epoch),
@@ -241,13 +240,10 @@ fn start_endpoint_first(
     why: &str,
 ) -> Plan {
     let record = Election { starts_endpoint_first: true, ..view.record.clone() };
-    let message = format!(
-        "election {}: {candidate} {why} while its endpoint was stopped; starting the endpoint \
-         first",
-        record.epoch
-    );
+    let what =
+        format!("{candidate} {why} while its endpoint was stopped; starting the endpoint first");
     let again = failover(view, &record, candidate, number);
-    Plan::new(Reason::Promoting, message).record(record).wave([again]).recheck(BUSY_POLL_INTERVAL)
+    promoting(view, &what).record(record).wave([again])
 }
 
 fn silent(view: &View<'_>, candidate: &ReplicaName) -> Plan {
@@ -255,11 +251,7 @@ fn silent(view: &View<'_>, candidate: &ReplicaName) -> Plan {
         return plan;
     }
     if view.is_late(candidate) || view.observation.election_age < SILENT_CANDIDATE_TIMEOUT {
-        return Plan::new(
-            Reason::Promoting,
-            format!("election {}: {candidate} is unreachable", view.record.epoch),
-        )
-        .recheck(BUSY_POLL_INTERVAL);
+        return promoting(view, &format!("{candidate} is unreachable"));
     }
     given_up(view, &format!("{candidate} was elected but is unreachable"))
 }

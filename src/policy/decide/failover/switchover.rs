@@ -47,13 +47,19 @@ fn replace_leaving_primary(view: &View<'_>) -> Option<Plan> {
     let target = successor(view).filter(|target| delay(view, target).is_none())?;
     let why =
         if own.pod.deleting { "its pod is being deleted" } else { "it was removed from the spec" };
-    let cause = Cause { planned: true, target: Some(target.clone()), ..Cause::default() };
-    Some(open_election(
-        view,
-        OldPrimary::HandsOver,
-        cause,
-        &format!("{primary} is leaving ({why})"),
-    ))
+    Some(hand_over(view, None, Some(target), &format!("{primary} is leaving ({why})")))
+}
+
+/// Opens the election of a planned switchover.
+fn hand_over(
+    view: &View<'_>,
+    request: Option<&Request>,
+    target: Option<&ReplicaName>,
+    why: &str,
+) -> Plan {
+    let request = request.map(|request| request.uid.clone());
+    let cause = Cause { planned: true, request, target: target.cloned(), ..Cause::default() };
+    open_election(view, OldPrimary::HandsOver, cause, why)
 }
 
 /// The replica that takes over from a primary that has to go. Of equal ones it is one that need not
@@ -137,13 +143,8 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     let answer = |well: bool, reason: Reason, message: String| {
         let request = request.name.clone();
         let epoch = Some(record.epoch);
-        Continue(Some(Step::UpdateFailoverStatus {
-            request,
-            epoch,
-            finished: Some(well),
-            reason,
-            message,
-        }))
+        let finished = Some(well);
+        Continue(Some(Step::UpdateFailoverStatus { request, epoch, finished, reason, message }))
     };
     let cause = &record.cause;
     if cause.request.as_ref() == Some(&request.uid) {
@@ -165,18 +166,12 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
                 format!("{primary} is primary (was {from}); epoch {}{evidence}", record.epoch);
             answer(true, reason, message)
         } else if request.forced {
-            answer(
-                false,
-                Reason::ElectionClosed,
-                format!("{primary} responds as primary: nothing was forced"),
-            )
+            let message = format!("{primary} responds as primary: nothing was forced");
+            answer(false, Reason::ElectionClosed, message)
         } else {
             let why = "the switchover was not possible without data loss";
-            answer(
-                false,
-                Reason::NotSynchronized,
-                format!("{primary} is primary: {why}; epoch {}", record.epoch),
-            )
+            let message = format!("{primary} is primary: {why}; epoch {}", record.epoch);
+            answer(false, Reason::NotSynchronized, message)
         };
     }
     if request.expired {
@@ -200,19 +195,8 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if awaited(view, request).is_some() {
         return Continue(None);
     }
-    let target = target_of(view, request);
-    let cause = Cause {
-        planned: true,
-        request: Some(request.uid.clone()),
-        target: target.cloned(),
-        ..Cause::default()
-    };
-    Break(open_election(
-        view,
-        OldPrimary::HandsOver,
-        cause,
-        &format!("requested by Failover {}", request.name),
-    ))
+    let why = format!("requested by Failover {}", request.name);
+    Break(hand_over(view, Some(request), target_of(view, request), &why))
 }
 
 /// The replica that a planned request has to lead to. An election chooses by the log alone, so it
@@ -229,7 +213,7 @@ fn target_of<'a>(view: &View<'a>, request: &'a Request) -> Option<&'a ReplicaNam
 fn delay(view: &View<'_>, target: &ReplicaName) -> Option<PauseDelay> {
     let serves =
         view.serving().is_some_and(|own| databases::offline(view).count() < own.databases.len());
-    let stops = view.replica(view.record.primary()).is_some_and(|it| it.pod.deleting);
+    let stops = view.replica(view.record.primary()).is_some_and(|own| own.pod.deleting);
     pause::before_switchover(view, target).filter(|_| serves && !stops)
 }
 

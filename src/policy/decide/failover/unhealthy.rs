@@ -27,8 +27,10 @@ const HEALTH_FAILOVER_COOLDOWN_PERIOD: Duration = Duration::from_secs(30 * 60);
 pub fn replace(view: &View<'_>) -> Option<Plan> {
     let symptom = symptom(view.observation, view.record.primary())?;
     let request = view.observation.request.as_ref();
-    let request = request.filter(|it| {
-        !it.forced && !it.expired && view.record.cause.request.as_ref() != Some(&it.uid)
+    let request = request.filter(|request| {
+        !request.forced
+            && !request.expired
+            && view.record.cause.request.as_ref() != Some(&request.uid)
     });
     if !view.enough_answer() || request.is_none() && obstacle(view, &symptom).is_some() {
         return None;
@@ -176,10 +178,8 @@ fn may_succeed(view: &View<'_>, name: &ReplicaName) -> bool {
 
 /// Allows the next such failover once the primary has been healthy for long enough.
 pub fn forget(view: &View<'_>, record: &mut Election) {
-    if view
-        .replica(record.primary())
-        .is_some_and(|own| own.health.healthy_for >= HEALTH_FAILOVER_COOLDOWN_PERIOD)
-    {
+    let primary = view.replica(record.primary());
+    if primary.is_some_and(|own| own.health.healthy_for >= HEALTH_FAILOVER_COOLDOWN_PERIOD) {
         record.cause.unhealthy = None;
     }
 }
@@ -211,17 +211,14 @@ pub fn restart_to_cut_off(view: &View<'_>) -> Vec<Step> {
 /// Restarts the instance that was replaced, if it is still unhealthy or keeps its role. Its clients
 /// would wait for ever.
 pub fn restart_former(view: &View<'_>) -> Vec<Step> {
-    let former =
-        view.record.cause.unhealthy_primary().filter(|name| *name != view.record.primary());
-    let Some((name, replica)) =
-        former.and_then(|name| view.observation.replicas.get_key_value(name))
-    else {
-        return vec![];
-    };
+    let former = view.record.cause.unhealthy_primary();
+    let Some(name) = former.filter(|name| *name != view.record.primary()) else { return vec![] };
+    let Some(replica) = view.replica(name) else { return vec![] };
     let keeps_role = view.member(name).is_some_and(|own| own.role == Role::Primary);
     let lasts = replica.health.unhealthy_for >= NEW_PRIMARY_GRACE_PERIOD;
     let is_unhealthy = lasts
-        && symptom(view.observation, name).is_some_and(|it| it.level < HealthCheckLevel::Database);
+        && symptom(view.observation, name)
+            .is_some_and(|found| found.level < HealthCheckLevel::Database);
     if view.observation.election_age < NEW_PRIMARY_GRACE_PERIOD
         || replica.pod.deleting
         || !(keeps_role || is_unhealthy)
@@ -237,14 +234,12 @@ pub fn restart_former(view: &View<'_>) -> Vec<Step> {
 /// rules above, because it may be serving.
 pub fn restart_unresponsive(view: &View<'_>) -> Vec<Step> {
     let observation = view.observation;
+    let pods = || observation.replicas.values().map(|replica| &replica.pod);
     // If no instance answers, Quorate's own network may be at fault.
     let may = observation.group.failover.health_check.level >= HealthCheckLevel::Unresponsive
         && observation.answers().next().is_some()
         && observation.election_age >= NEW_PRIMARY_GRACE_PERIOD
-        && observation
-            .replicas
-            .values()
-            .all(|it| !it.pod.deleting || it.pod.node_silent_since.is_some());
+        && pods().all(|pod| !pod.deleting || pod.node_silent_since.is_some());
     let is_due = |(name, replica): &(&ReplicaName, &Replica)| {
         *name != view.record.primary()
             && *name != &view.record.last().primary
@@ -252,7 +247,8 @@ pub fn restart_unresponsive(view: &View<'_>) -> Vec<Step> {
             // Another restart does not help a pod that has never answered.
             && replica.pod.gate.is_some()
             && replica.health.unhealthy_for >= NEW_PRIMARY_GRACE_PERIOD
-            && symptom(observation, name).is_some_and(|it| it.level == HealthCheckLevel::Unresponsive)
+            && symptom(observation, name)
+                .is_some_and(|found| found.level == HealthCheckLevel::Unresponsive)
             && !is_needed_for_commits(view, name)
     };
     let Some((name, _)) = observation.wanted().find(is_due).filter(|_| may) else { return vec![] };

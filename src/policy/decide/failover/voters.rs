@@ -89,7 +89,7 @@ fn answer(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts
 fn start(view: &View<'_>, name: &ReplicaName, facts: &Facts, group: &GroupFacts) -> Start {
     let last = view.record.last();
     let process = last.process.as_ref().filter(|_| *name == last.primary);
-    match process.filter(|it| view.answering_pod(name) == Some(&it.pod)) {
+    match process.filter(|process| view.answering_pod(name) == Some(&process.pod)) {
         _ if group.role != Role::Resolving || facts.stored.taken_offline => Start::Running,
         Some(it) if it.started_as(facts.server.ticks, facts.server.started) => Start::Running,
         Some(_) => Start::InPrimaryPod,
@@ -170,7 +170,8 @@ pub fn elect(
     number: SequenceNumber,
 ) -> Plan {
     let mut record = record.elect(candidate.clone(), number, view.observation.at);
-    record.former_primaries.extend(view.process_of(&candidate).map(|it| (candidate.clone(), it)));
+    let process = view.process_of(&candidate);
+    record.former_primaries.extend(process.map(|process| (candidate.clone(), process)));
     let force = record.cause.forced.is_some();
     let why = if force { "is forced at" } else { "holds the highest sequence number" };
     let message = format!("election {}: {candidate} {why} {number}", record.epoch);

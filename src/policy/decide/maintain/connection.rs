@@ -26,7 +26,7 @@ pub fn of_voters(view: &View<'_>) -> Option<Message> {
     let voters = view.voter_names();
     let replicas = view.observation.replicas.iter().filter(|(name, _)| voters.contains(*name));
     let unasked: Vec<_> = replicas
-        .filter_map(|(name, it)| Some(format!("{name} ({})", it.lacks_access()?)))
+        .filter_map(|(name, replica)| Some(format!("{name} ({})", replica.lacks_access()?)))
         .collect();
     if (unasked.len() + view.voting().len()) as u32 >= view.need() {
         return Some(format!("Quorate cannot query {}", list(unasked)?).into());
@@ -60,10 +60,12 @@ pub fn of_primary(view: &View<'_>) -> String {
 /// Restarts a pod whose certificate Quorate rejects, once the Secret has a good one. One pod at a
 /// time, the primary last.
 pub fn restart_untrusted(observation: &Observation) -> Vec<Step> {
-    let is_untrusted = |it: &Replica| {
-        matches!(it.probe, Probe::Silent { unasked: Some(Unasked::Certificate), .. })
+    let is_untrusted = |replica: &Replica| {
+        matches!(replica.probe, Probe::Silent { unasked: Some(Unasked::Certificate), .. })
     };
-    let is_up = |it: &Replica| !it.pod.deleting && (it.facts().is_some() || is_untrusted(it));
+    let is_up = |replica: &Replica| {
+        !replica.pod.deleting && (replica.facts().is_some() || is_untrusted(replica))
+    };
     let may = !observation.group.paused
         && !observation.group.update.is_manual()
         && observation.update.unusable_secrets.is_none()

@@ -84,14 +84,16 @@ fn copies_where<'a>(
 }
 
 pub fn suspended_by_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
-    copies_where(view, name, |it| it.suspended && !it.left_behind && !it.suspended_by_server)
+    copies_where(view, name, |copy| {
+        copy.suspended && !copy.left_behind && !copy.suspended_by_server
+    })
 }
 
 /// RESUME would meet the cause again, such as a damaged page (SQL Server docs, "Automatic page
 /// repair"). Copies that wait for their version are left out.
 pub fn suspended_by_server<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
     let waits = is_resumed_by_update(view, name) || is_too_old(view, name);
-    copies_where(view, name, |it| it.suspended_by_server && !waits)
+    copies_where(view, name, |copy| copy.suspended_by_server && !waits)
 }
 
 /// An update suspends copies while versions differ. A damaged page is another cause.
@@ -102,12 +104,17 @@ fn is_resumed_by_update(view: &View<'_>, name: &ReplicaName) -> bool {
 /// The copies that a forced failover has suspended, and that only a person may resume.
 pub fn left_behind<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
     let waits = view.is_following(name) && !view.record.may_discard() && !is_promoted_stage(view);
-    copies_where(view, name, |it| it.left_behind && waits)
+    copies_where(view, name, |copy| copy.left_behind && waits)
+}
+
+/// Whether a forced failover has suspended a copy on this replica.
+pub fn has_left_behind(view: &View<'_>, name: &ReplicaName) -> bool {
+    !copies_where(view, name, |copy| copy.left_behind).is_empty()
 }
 
 fn is_promoted_stage(view: &View<'_>) -> bool {
     view.record.cause.forced.is_none()
-        && view.observation.upgrade.as_ref().is_some_and(|it| it.slot == Slot::Stage)
+        && view.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage)
 }
 
 /// The databases of which a replica may hold data that no other has. Of one that does not answer,
@@ -120,10 +127,10 @@ pub fn unreplicated<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Database
             listed.filter(|(_, management)| is_left_behind || *management == Management::Ignore);
         return own.map(|(database, _)| database).collect();
     };
-    let suspended = copies_where(view, name, |it| it.left_behind);
-    let own = facts.databases.iter().filter(|(database, it)| match it.in_group {
+    let suspended = copies_where(view, name, |copy| copy.left_behind);
+    let own = facts.databases.iter().filter(|(database, copy)| match copy.in_group {
         true => is_left_behind || suspended.contains(database),
-        false => it.state != "RESTORING",
+        false => copy.state != "RESTORING",
     });
     own.map(|(database, _)| database).collect()
 }
@@ -257,25 +264,22 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
     let (Some(facts), Some(own)) = (view.facts(primary), view.primary()) else { return vec![] };
     let mut steps = allow_contained(view, facts);
     let may_add = steps.is_empty();
+    let lacks_certificate = |name| {
+        let mut members = view.observation.members();
+        members.any(|(replica, ..)| view.observation.awaits_certificate(replica, &[name]))
+    };
     for name in coming(view, own) {
+        let (replica, database) = (primary.clone(), name.clone());
         match facts.databases.get(name) {
             None if view.observation.known_databases.contains(name) => {}
-            None => steps
-                .push(Step::CreateDatabase { replica: primary.clone(), database: name.clone() }),
+            None => steps.push(Step::CreateDatabase { replica, database }),
             Some(there)
                 if there.in_group
                     || there.is_contained && !may_add
                     || removed::may_be_just_added(view, name)
-                    || removed::stays_outside(view, name) => {}
-            Some(_)
-                if view
-                    .observation
-                    .members()
-                    .any(|(replica, ..)| view.observation.awaits_certificate(replica, &[name])) => {
-            }
-            Some(_) => {
-                steps.push(Step::AddDatabase { replica: primary.clone(), database: name.clone() })
-            }
+                    || removed::stays_outside(view, name)
+                    || lacks_certificate(name) => {}
+            Some(_) => steps.push(Step::AddDatabase { replica, database }),
         }
     }
     steps
@@ -284,14 +288,10 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 /// The option lets every `db_owner` admit users, so it is set only for a database that needs it.
 fn allow_contained(view: &View<'_>, primary: &Facts) -> Vec<Step> {
     let is_listed = |name| desired::managed(view.observation).any(|listed| listed == name);
-    let is_needed = primary
-        .databases
-        .iter()
-        .any(|(name, it)| it.is_contained && (it.in_group || is_listed(name)));
-    let lacking = view.observation.wanted().filter(|(_, replica)| {
-        is_needed
-            && replica.mode.holds_data()
-            && replica.facts().is_some_and(|facts| !facts.server.allows_contained)
+    let mut contained = primary.databases.iter().filter(|(_, facts)| facts.is_contained);
+    let is_needed = contained.any(|(name, facts)| facts.in_group || is_listed(name));
+    let lacking = view.observation.data_replicas().filter(|(_, replica)| {
+        is_needed && replica.facts().is_some_and(|facts| !facts.server.allows_contained)
     });
     lacking.map(|(name, _)| Step::AllowContained { replica: name.clone() }).collect()
 }
@@ -299,12 +299,10 @@ fn allow_contained(view: &View<'_>, primary: &Facts) -> Vec<Step> {
 /// The databases of the group that are not online on the primary, each with its state.
 pub fn offline<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a DatabaseName, &'a str)> {
     let with_states = |facts: &'a Facts| {
-        let state = |name| facts.databases.get(name).map_or("not listed", |it| it.state.as_str());
-        facts
-            .group
-            .iter()
-            .flat_map(|group| group.databases.keys())
-            .map(move |name| (name, state(name)))
+        let state =
+            |name| facts.databases.get(name).map_or("not listed", |copy| copy.state.as_str());
+        let names = facts.group.iter().flat_map(|group| group.databases.keys());
+        names.map(move |name| (name, state(name)))
     };
     view.primary_facts().into_iter().flat_map(with_states).filter(|(_, state)| *state != "ONLINE")
 }
@@ -313,7 +311,7 @@ pub fn offline<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a DatabaseName, &
 pub fn recovering<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName> {
     let own = view.primary().filter(|own| own.role == Role::Primary);
     let shows_it = move |name: &DatabaseName| {
-        own.and_then(|own| own.databases.get(name)).is_some_and(|it| it.is_recovering())
+        own.and_then(|own| own.databases.get(name)).is_some_and(|copy| copy.is_recovering())
     };
     let all = offline(view).filter(move |(name, state)| *state == RECOVERING || shows_it(name));
     all.map(|(name, _)| name)
@@ -323,28 +321,27 @@ pub fn recovering<'a>(view: &View<'a>) -> impl Iterator<Item = &'a DatabaseName>
 /// backups.
 pub fn are_all_restoring(view: &View<'_>) -> bool {
     view.primary_facts().is_some_and(|facts| {
-        !facts.databases.is_empty() && facts.databases.values().all(|it| it.state == "RESTORING")
+        !facts.databases.is_empty()
+            && facts.databases.values().all(|copy| copy.state == "RESTORING")
     })
 }
 
 pub fn not_online(view: &View<'_>) -> Option<Message> {
     let others = list(offline(view).map(|(name, state)| format!("{name} is {state}")))?;
+    let primary = view.record.primary();
     if recovering(view).count() == offline(view).count() {
-        return Some(
-            format!(
-                "on {} {others}, and opens once its log is redone. Let that end; status.progress \
-                 shows how far it is",
-                view.record.primary()
-            )
-            .into(),
+        let message = format!(
+            "on {primary} {others}, and opens once its log is redone. Let that end; \
+             status.progress shows how far it is"
         );
+        return Some(message.into());
     }
     // The diagnosis knows whether a failover is due.
-    if let Some(symptom) = health::symptom(view.observation, view.record.primary()) {
+    if let Some(symptom) = health::symptom(view.observation, primary) {
         return Some(symptom.message.into());
     }
     Some(Message::with_remedy(
-        format!("on {} {others}", view.record.primary()),
+        format!("on {primary} {others}"),
         "if this persists, check its error log, or switch over with a Planned Failover",
     ))
 }
@@ -368,7 +365,9 @@ pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
     let mode = view.mode_of(name);
     let was_not_replaced = |database: &DatabaseName| {
         let original = view.primary().and_then(|own| own.databases.get(database));
-        original.is_some_and(|it| it.seeding_failed.contains_key(name) && !keeps_up(it, name, mode))
+        original.is_some_and(|database| {
+            database.seeding_failed.contains_key(name) && !keeps_up(database, name, mode)
+        })
     };
     follows(group, view.record.primary())
         && mode.holds_data()
@@ -396,7 +395,8 @@ pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
     let mode = view.mode_of(name);
     name == view.record.primary()
         || view.is_following(name)
-            && (!mode.holds_data() || own.databases.values().all(|it| keeps_up(it, name, mode)))
+            && (!mode.holds_data()
+                || own.databases.values().all(|database| keeps_up(database, name, mode)))
 }
 
 /// Whether a replica has a database of the primary as far as its mode allows. In a group that
@@ -435,7 +435,7 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
     });
     let there = |database: &DatabaseName| view.facts(name)?.databases.get(database);
     let outside = on_primary().find(|(database, _)| {
-        there(database).is_some_and(|it| !it.in_group && it.state == "ONLINE")
+        there(database).is_some_and(|copy| !copy.in_group && copy.state == "ONLINE")
     });
     let remedy = outside.map(|(database, _)| {
         format!("{database} on {name} is outside the group: drop it if it is not needed")
@@ -446,7 +446,7 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
     let keys = view.observation.managed.keys(view.record.primary());
     let encrypted = on_primary().find(|(database, facts)| {
         facts.seeding_failed.contains_key(name)
-            && keys.is_some_and(|it| it.encryptors.contains_key(*database))
+            && keys.is_some_and(|keys| keys.encryptors.contains_key(*database))
     });
     let remedy = remedy.or_else(|| {
         let (database, _) = encrypted?;
@@ -479,10 +479,8 @@ pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
                 .replica(name)
                 .is_some_and(|replica| replica.incomplete_for >= INCOMPLETE_COPY_TIMEOUT)
     };
-    let written = own
-        .databases
-        .iter()
-        .filter(|(_, database)| database.local.as_deref() == Some(SYNCHRONIZED));
+    let databases = own.databases.iter();
+    let written = databases.filter(|(_, database)| database.local.as_deref() == Some(SYNCHRONIZED));
     let behind = written.filter(|(_, database)| {
         database.remote.iter().any(|(name, state)| state == SYNCHRONIZING && waits(name))
     });

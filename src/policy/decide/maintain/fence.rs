@@ -51,7 +51,7 @@ pub fn writers(observation: &Observation) -> Writers {
 /// Whether an upgrade's fence leaves the clients of `-rw` no secondary to read from.
 fn is_down_for_upgrade(observation: &Observation) -> bool {
     let group = &observation.group;
-    observation.upgrade.as_ref().is_some_and(|it| it.fence.is_some())
+    observation.fence_state().is_some()
         && !group.secondary_connections.serve_any_client(group.data_replicas())
 }
 
@@ -92,7 +92,7 @@ pub fn after_switch(observation: &Observation, role: GroupRole) -> Option<Step> 
         },
         _ => return None,
     };
-    let is_kept = upgrade.fence.as_ref().is_some_and(|it| it.state == FenceState::Kept);
+    let is_kept = observation.fence_state() == Some(FenceState::Kept);
     (!is_kept && switched != *upgrade).then(|| Step::SetUpgrade(Some(Box::new(switched))))
 }
 
@@ -224,12 +224,8 @@ fn of_hibernation(observation: &Observation) -> Option<Fence> {
 
 /// The fence of a stage whose upgrade went back, or was deleted.
 fn given_up(observation: &Observation) -> Option<Fence> {
-    let fence = observation
-        .upgrade
-        .as_ref()
-        .filter(|upgrade| upgrade.lent.is_none())?
-        .stage_fence
-        .as_ref()?;
+    let upgrade = observation.upgrade.as_ref().filter(|upgrade| upgrade.lent.is_none())?;
+    let fence = upgrade.stage_fence.as_ref()?;
     (fence.state == StageState::ReadOnly || observation.upgrade_gone).then(|| Fence {
         state: FenceState::Kept,
         until: 0,
@@ -239,14 +235,9 @@ fn given_up(observation: &Observation) -> Option<Fence> {
 
 /// The fence that a replica of a stage needs while its upgrade runs.
 fn of_stage<'a>(observation: &'a Observation, replica: &ReplicaName) -> Option<&'a StageFence> {
-    let upgrade = observation
-        .upgrade
-        .as_ref()
-        .filter(|upgrade| upgrade.lent.as_ref().is_none_or(|lent| lent == replica))?;
-    upgrade
-        .stage_fence
-        .as_ref()
-        .filter(|_| !observation.upgrade_gone && wanted(observation).is_none())
+    let upgrade = observation.upgrade.as_ref().filter(|_| !observation.upgrade_gone)?;
+    let is_fenced = upgrade.lent.as_ref().is_none_or(|lent| lent == replica);
+    upgrade.stage_fence.as_ref().filter(|_| is_fenced && wanted(observation).is_none())
 }
 
 /// Shuts writers out of a former leader that has no primary at present. Its next one would take
@@ -273,9 +264,7 @@ fn steps(view: &View<'_>) -> PartPlan {
     let mut plan = PartPlan::default();
     let wanted = wanted(observation);
     let wanted = wanted.as_ref();
-    let is_kept =
-        |it: &ActiveUpgrade| it.fence.as_ref().is_some_and(|it| it.state == FenceState::Kept);
-    if role::is_reopening(observation) && observation.upgrade.as_ref().is_some_and(is_kept) {
+    if role::is_reopening(observation) && observation.fence_state() == Some(FenceState::Kept) {
         return plan.wave(Wave::LeaveUpgrade, [Step::SetUpgrade(None)]);
     }
     if outlived(observation) && twin::fence(observation).or(of_cutover(observation)).is_none() {
@@ -291,12 +280,9 @@ fn steps(view: &View<'_>) -> PartPlan {
     };
     let mut is_incomplete = false;
     for (name, facts) in replicas(view) {
+        let enabled = facts.fence.as_ref().filter(|own| own.enabled);
         let step = match of_stage(observation, name) {
-            Some(fence)
-                if facts.fence.as_ref().is_some_and(|it| it.enabled && it.mark == fence.mark()) =>
-            {
-                continue;
-            }
+            Some(fence) if enabled.is_some_and(|own| own.mark == fence.mark()) => continue,
             Some(fence) => Step::SetStageFence { replica: name.clone(), fence: fence.clone() },
             None if !differs(facts, wanted, databases.as_ref()) => continue,
             None => Step::SetFence {
@@ -364,29 +350,22 @@ fn release(view: &View<'_>, upgrade: &ActiveUpgrade, mut plan: PartPlan) -> Part
         plan = plan.wave(Wave::EndSessions, drop_link(view, &link_name(&upgrade.uid)));
     }
     let is_clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
-    if is_open
+    let is_lifted = is_open
         && upgrade.fence.is_some()
         && is_clear
-        && observation.routed.writers != Writers::Readers
-    {
-        let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
-        let ends = readers.map(|(name, _)| Step::EndSessions { replica: name.clone() });
-        let rest =
-            (!observation.upgrade_gone).then(|| ActiveUpgrade { fence: None, ..upgrade.clone() });
-        return plan
-            .wave(Wave::EndSessions, ends)
-            .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(rest.map(Box::new))]);
-    }
-    if has_clients_left_behind(observation, upgrade) {
-        let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
-        let ends = readers.map(|(name, _)| Step::EndSessions { replica: name.clone() });
-        let done = ActiveUpgrade { switched: true, ..upgrade.clone() };
-        return plan
-            .wave(Wave::EndSessions, ends)
-            .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(Some(Box::new(done)))]);
-    }
-    let leaves = observation.upgrade_gone && upgrade.fence.is_none();
-    plan.wave(Wave::LeaveUpgrade, leaves.then_some(Step::SetUpgrade(None)))
+        && observation.routed.writers != Writers::Readers;
+    let rest = if is_lifted {
+        (!observation.upgrade_gone).then(|| ActiveUpgrade { fence: None, ..upgrade.clone() })
+    } else if has_clients_left_behind(observation, upgrade) {
+        Some(ActiveUpgrade { switched: true, ..upgrade.clone() })
+    } else {
+        let leaves = observation.upgrade_gone && upgrade.fence.is_none();
+        return plan.wave(Wave::LeaveUpgrade, leaves.then_some(Step::SetUpgrade(None)));
+    };
+    let readers = replicas(view).into_iter().filter(|(name, _)| *name != primary);
+    let ends = readers.map(|(name, _)| Step::EndSessions { replica: name.clone() });
+    plan.wave(Wave::EndSessions, ends)
+        .wave(Wave::LeaveUpgrade, [Step::SetUpgrade(rest.map(Box::new))])
 }
 
 /// Whether the database's name has moved on, and its upgrade may have been deleted before it had
@@ -399,7 +378,7 @@ fn has_clients_left_behind(observation: &Observation, upgrade: &ActiveUpgrade) -
         && upgrade.slot == Slot::Production
         && !upgrade.switched
         && is_routed
-        && observation.other_versions.iter().any(|it| it.has_name.is_some())
+        && observation.other_versions.iter().any(|other| other.has_name.is_some())
 }
 
 /// Drops a link that the group leads, on every replica.

@@ -26,13 +26,13 @@ pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
     let own = view.primary()?;
     let primary = view.record.primary();
     let secondaries = |mode| {
-        let members = own.members.iter();
-        members.filter(move |(name, it)| *name != primary && it.mode == mode).map(|(name, _)| name)
+        let others = own.members.iter().filter(move |(name, _)| *name != primary);
+        others.filter(move |(_, member)| member.mode == mode).map(|(name, _)| name)
     };
     let lags = |name: &ReplicaName, database: &DatabaseName| {
         own.databases.get(database).is_some_and(|copies| {
-            let queued =
-                copies.behind.get(name).map(|it| it.send_queue.saturating_add(it.redo_queue));
+            let behind = copies.behind.get(name);
+            let queued = behind.map(|behind| behind.send_queue.saturating_add(behind.redo_queue));
             let state = copies.remote.get(name).map(String::as_str);
             !matches!(state, Some(SYNCHRONIZED | SYNCHRONIZING))
                 || queued.is_some_and(|queued| logs.is_held_by(database, queued))
@@ -40,7 +40,9 @@ pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
     };
     let (replica, database) = secondaries(Mode::Asynchronous).find_map(|replica| {
         let database = logs.filled_by(|database| match lags(replica, database) {
-            true => Blame::of_lagging(secondaries(Mode::Synchronous).any(|it| lags(it, database))),
+            true => {
+                Blame::of_lagging(secondaries(Mode::Synchronous).any(|other| lags(other, database)))
+            }
             false => Blame::Unfounded,
         })?;
         Some((replica, database))
@@ -61,7 +63,7 @@ pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
 pub fn keeps_out(view: &View<'_>, name: &ReplicaName, mode: Mode) -> bool {
     let load = view.observation.progress.primary.as_ref();
     mode == Mode::Asynchronous
-        && load.map_or_else(|| was_given_up(view, name), |it| it.logs.is_nearly_full())
+        && load.map_or_else(|| was_given_up(view, name), |load| load.logs.is_nearly_full())
 }
 
 /// Says that the log of a database on the primary cannot grow, so that writes get error 9002.
@@ -88,18 +90,19 @@ pub fn lacks_room(view: &View<'_>) -> Option<Message> {
     let load = observation.progress.primary.as_ref()?;
     let at_assumed_rate = |bytes: i64| bytes / ASSUMED_SEEDING_RATE;
     let running = observation.progress.running.iter();
-    let running =
-        running.filter(|it| it.subject.activity == ServerActivity::Seeding).filter_map(|it| {
-            let measured = it.ends.map(|ends| ends - observation.at / 1_000);
-            measured.or(it.remaining_bytes.map(at_assumed_rate))
-        });
+    let seedings = running.filter(|work| work.subject.activity == ServerActivity::Seeding);
+    let running = seedings.filter_map(|work| {
+        let measured = work.ends.map(|ends| ends - observation.at / 1_000);
+        measured.or(work.remaining_bytes.map(at_assumed_rate))
+    });
     let due = || is_seeding_due(view).then(|| at_assumed_rate(load.data_bytes));
     let seconds = running.max().or_else(due)?;
     let headroom = growth::log_headroom(observation).unwrap_or_default() as i64;
     let spare = load.logs.spare_bytes()?.saturating_add(headroom);
     let lacking = seconds.saturating_mul(load.log_rate).checked_sub(spare.max(0))?;
     // A rough figure, because an exact one would change the status all the time.
-    let rough = u64::try_from(lacking).ok().filter(|it| *it > 0)?.checked_next_power_of_two()?;
+    let rough =
+        u64::try_from(lacking).ok().filter(|bytes| *bytes > 0)?.checked_next_power_of_two()?;
     Some(Message::with_remedy(
         "the log has to be kept during a seeding, and would run out of room before its end: a \
          twin, stage or asynchronous replica is given up then, and for a synchronous replica \
@@ -115,15 +118,14 @@ fn is_seeding_due(view: &View<'_>) -> bool {
     let observation = view.observation;
     let Some(load) = &observation.progress.primary else { return false };
     let is_new = |name| view.primary().is_some_and(|own| !own.members.contains_key(name));
-    let mut with_data = observation.wanted().filter(|(_, it)| it.mode.holds_data());
     let has_new_stage = observation.upgrade.as_ref().is_some_and(|upgrade| {
-        upgrade.fence.as_ref().is_some_and(|fence| fence.state == FenceState::Prepared)
+        observation.fence_state() == Some(FenceState::Prepared)
             && !load.seeded_links.contains(&link_name(&upgrade.uid))
     });
     let has_new_twin = observation.twin_spec().is_some()
         && twin::takes_writes(observation)
-        && observation.twin.instances.values().all(|it| it.facts.links.is_empty());
-    with_data.any(|(name, _)| is_new(name) || databases::lacks_copy(view, name))
+        && observation.twin.instances.values().all(|instance| instance.facts.links.is_empty());
+    observation.data_replicas().any(|(name, _)| is_new(name) || databases::lacks_copy(view, name))
         || has_new_stage
         || has_new_twin
 }

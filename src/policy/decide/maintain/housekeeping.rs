@@ -97,18 +97,14 @@ fn is_newer(view: &View<'_>, name: &ReplicaName) -> bool {
 /// that a node drain waits for one replica before it removes the next. A gate changes only after an
 /// answer: clients may still reach a replica that is silent to the operator.
 pub fn gates(view: &View<'_>, holds_drains: impl Fn(&ReplicaName) -> bool) -> Vec<Step> {
-    let answered = view
-        .observation
-        .replicas
-        .iter()
-        .filter(|(_, replica)| replica.pod.exists && replica.facts().is_some());
-    answered
-        .filter_map(|(name, replica)| {
-            let ready = databases::is_in_order(view, name) && !holds_drains(name);
-            (replica.pod.gate != Some(ready))
-                .then(|| Step::SetReadiness { replica: name.clone(), ready })
-        })
-        .collect()
+    let pods = view.observation.replicas.iter().filter(|(_, replica)| replica.pod.exists);
+    let answered = pods.filter(|(_, replica)| replica.facts().is_some());
+    let steps = answered.filter_map(|(name, replica)| {
+        let ready = databases::is_in_order(view, name) && !holds_drains(name);
+        (replica.pod.gate != Some(ready))
+            .then(|| Step::SetReadiness { replica: name.clone(), ready })
+    });
+    steps.collect()
 }
 
 /// Stores the settled election on the primary and on its followers, unless they already have it. A
@@ -120,12 +116,11 @@ pub fn store_settled(view: &View<'_>, record: &Election) -> Vec<Step> {
             && facts.stored.epoch <= record.epoch
             && !facts.has_stored(record)
     });
-    members
-        .map(|(name, ..)| Step::StoreSettled {
-            replica: name.clone(),
-            record: Box::new(record.clone()),
-        })
-        .collect()
+    let store = |(name, _, _): (&ReplicaName, _, _)| Step::StoreSettled {
+        replica: name.clone(),
+        record: Box::new(record.clone()),
+    };
+    members.map(store).collect()
 }
 
 /// Whether a majority of the voters has stored the record, or every replica that can.

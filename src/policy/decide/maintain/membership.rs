@@ -41,23 +41,14 @@ pub fn joins(view: &View<'_>, record: &mut Election) -> Vec<Step> {
         {
             steps.push(seeding(view, name, true));
         }
-        if changes
-            && replica.mode.holds_data()
-            && !member.seeded_by_hand
-            && view.observation.is_restored_by_upgrade()
-        {
+        let seeds = changes && replica.mode.holds_data() && !member.seeded_by_hand;
+        let may_join = facts.group.is_none() && setup::ready(view.observation, name);
+        let needs_copies = may_join && !own.databases.is_empty();
+        if seeds && (view.observation.is_restored_by_upgrade() || needs_copies) {
             steps.push(seeding(view, name, false));
             continue;
         }
-        if facts.group.is_some() || !setup::ready(view.observation, name) {
-            continue;
-        }
-        if changes
-            && replica.mode.holds_data()
-            && !member.seeded_by_hand
-            && !own.databases.is_empty()
-        {
-            steps.push(seeding(view, name, false));
+        if !may_join {
             continue;
         }
         if replica.mode.votes() {
@@ -131,7 +122,8 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     steps
 }
 
-/// Whether elections will know that a member may no longer vote, even if the status is lost.
+/// Whether a member may lose its vote now. The voters must have stored that change first, so that
+/// elections know of it even if the status is lost.
 fn may_stop_voting(view: &View<'_>, own: &GroupFacts, name: &ReplicaName) -> bool {
     !own.voters().any(|voter| voter == name)
         || view.record.changing_voters.contains(name) && housekeeping::is_stored(view)
@@ -141,26 +133,21 @@ fn may_stop_voting(view: &View<'_>, own: &GroupFacts, name: &ReplicaName) -> boo
 pub fn difference(view: &View<'_>) -> Option<String> {
     let own = view.primary()?;
     let wanted = &view.observation.group.replicas;
-    let comes =
-        wanted.keys().filter(|name| !own.members.contains_key(*name)).map(|name| {
-            match view.error_of(name) {
-                _ if held_log::keeps_out(view, name, view.mode_of(name)) => {
-                    format!("{name} joins once a log backup has freed the primary's log")
-                }
-                None => format!("{name} has yet to join"),
-                Some(trouble) => format!("{name} has yet to join ({trouble})"),
-            }
-        });
-    let goes = own
-        .members
-        .keys()
-        .filter(|name| !wanted.contains_key(*name))
-        .map(|name| match name == view.record.primary() {
-            true => format!(
-                "{name} has yet to leave, after a switchover that waits for redo and long transactions"
-            ),
-            false => format!("{name} has yet to leave"),
-        });
+    let comes = wanted.keys().filter(|name| !own.members.contains_key(*name));
+    let comes = comes.map(|name| match view.error_of(name) {
+        _ if held_log::keeps_out(view, name, view.mode_of(name)) => {
+            format!("{name} joins once a log backup has freed the primary's log")
+        }
+        None => format!("{name} has yet to join"),
+        Some(trouble) => format!("{name} has yet to join ({trouble})"),
+    });
+    let goes = own.members.keys().filter(|name| !wanted.contains_key(*name));
+    let goes = goes.map(|name| match name == view.record.primary() {
+        true => format!(
+            "{name} has yet to leave, after a switchover that waits for redo and long transactions"
+        ),
+        false => format!("{name} has yet to leave"),
+    });
     Some(list(comes.chain(goes))? + &view.postponed())
 }
 

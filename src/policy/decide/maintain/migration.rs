@@ -31,10 +31,8 @@ fn step(name: &ReplicaName, replica: &Replica) -> Option<Step> {
     if format.is_outdated() {
         // An instance that refuses the administrator gets `Provision`, which includes every
         // migration.
-        return replica
-            .admin_refused
-            .is_none()
-            .then(|| Step::Migrate { replica: name.clone(), from: format.number });
+        let migrate = Step::Migrate { replica: name.clone(), from: format.number };
+        return replica.admin_refused.is_none().then_some(migrate);
     }
     replica.pod.has_format_1.then(|| Step::MigratePod(name.clone()))
 }
@@ -53,10 +51,8 @@ pub fn restore_left_behind(view: &View<'_>) -> Option<Plan> {
     let names = list(left_behind.keys()).filter(|_| record.left_behind.is_empty())?;
     let message =
         format!("{} records that a forced failover left {names} behind", record.primary());
-    Some(
-        Plan::new(Reason::RecordRestored, message)
-            .record(Election { left_behind, ..record.clone() }),
-    )
+    let record = Election { left_behind, ..record.clone() };
+    Some(Plan::new(Reason::RecordRestored, message).record(record))
 }
 
 /// The plan for a group of which nothing may be touched, because its primary is too new, or may be.
@@ -81,16 +77,14 @@ fn too_new(observation: &Observation, counts: impl Fn(&ReplicaName) -> bool) -> 
 
 /// A sentence about an instance with a newer format, also if this program can work with it.
 pub fn warning(observation: &Observation) -> Option<Message> {
-    too_new(observation, |_| true).or_else(|| {
-        let newest = observation.members().map(|(_, facts, _)| facts.setup.format.number).max()?;
-        let own = Format::CURRENT.number;
-        (newest > own).then(|| {
-            format!(
-                "instances have format {newest}; this Quorate has format {own}, is compatible, \
-                 and leaves newer state untouched; newer features need a version with format \
-                 {newest}"
-            )
-            .into()
-        })
-    })
+    if let Some(message) = too_new(observation, |_| true) {
+        return Some(message);
+    }
+    let newest = observation.members().map(|(_, facts, _)| facts.setup.format.number).max()?;
+    let own = Format::CURRENT.number;
+    let message = format!(
+        "instances have format {newest}; this Quorate has format {own}, is compatible, and leaves \
+         newer state untouched; newer features need a version with format {newest}"
+    );
+    (newest > own).then(|| message.into())
 }

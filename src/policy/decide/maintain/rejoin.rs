@@ -163,8 +163,8 @@ fn step(
 /// may hold commits that only the user may discard, so it is not made to leave the group here.
 fn would_depose(view: &View<'_>, name: &ReplicaName) -> bool {
     let both = view.member(name).zip(view.primary());
-    let is_ahead = both.is_some_and(|(it, own)| {
-        it.role == Role::Resolving && it.number.major() > own.number.major()
+    let is_ahead = both.is_some_and(|(group, own)| {
+        group.role == Role::Resolving && group.number.major() > own.number.major()
     });
     is_ahead && has_majority(view) && !view.record.left_behind.contains_key(name)
 }
@@ -177,17 +177,14 @@ fn has_majority(view: &View<'_>) -> bool {
 /// The election that made a replica primary, unless the replica has received SET (ROLE = SECONDARY)
 /// since then.
 fn won_election<'a>(name: &ReplicaName, facts: &'a Facts) -> Option<&'a Election> {
-    let stored = &facts.stored;
-    stored
-        .settled
-        .as_ref()
-        .filter(|record| record.primary() == name && record.epoch > stored.follows)
+    let record = facts.stored.settled.as_ref()?;
+    (record.primary() == name && record.epoch > facts.stored.follows).then_some(record)
 }
 
 /// Whether the process in which the replica was primary has ended.
 fn is_restarted(election: &Election, facts: &Facts) -> bool {
     let process = election.last().process.as_ref();
-    process.is_some_and(|it| !it.started_as(facts.server.ticks, facts.server.started))
+    process.is_some_and(|process| !process.started_as(facts.server.ticks, facts.server.started))
 }
 
 /// The primary to which a secondary connects. If a secondary without a connection does not report

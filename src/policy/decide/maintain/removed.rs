@@ -23,9 +23,7 @@ use crate::{
 
 fn secondaries<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a ReplicaName, &'a Replica)> {
     let primary = view.record.primary();
-    view.observation
-        .wanted()
-        .filter(move |(name, replica)| *name != primary && replica.mode.holds_data())
+    view.observation.data_replicas().filter(move |(name, _)| *name != primary)
 }
 
 /// The secondaries that have a database of this name, or do not answer.
@@ -38,7 +36,7 @@ fn with_copies<'a>(view: &View<'a>, name: &DatabaseName) -> Vec<&'a ReplicaName>
 /// Whether the primary's last answer may be from before a new database was added. A secondary can
 /// show its copy sooner.
 pub fn may_be_just_added(view: &View<'_>, name: &DatabaseName) -> bool {
-    let is_outdated = view.replica(view.record.primary()).is_some_and(|it| it.probe_is_outdated);
+    let is_outdated = view.replica(view.record.primary()).is_some_and(|own| own.probe_is_outdated);
     is_outdated && !view.observation.database_ids.contains_key(name)
 }
 
@@ -56,7 +54,8 @@ pub fn stays_outside(view: &View<'_>, name: &DatabaseName) -> bool {
         return there.state != "ONLINE" || !holders.is_empty();
     }
     // The status may have been lost since it was removed.
-    holders.len() == secondaries(view).count() && holders.iter().any(|it| view.facts(it).is_some())
+    holders.len() == secondaries(view).count()
+        && holders.iter().any(|holder| view.facts(holder).is_some())
 }
 
 /// A sentence about the first of these databases that stays outside.
@@ -69,7 +68,7 @@ pub fn in_words<'a>(
     let is_online = |replica: &&ReplicaName| {
         view.facts(replica)
             .and_then(|facts| facts.databases.get(name))
-            .is_some_and(|it| it.state == "ONLINE")
+            .is_some_and(|copy| copy.state == "ONLINE")
     };
     let remedy = match view.observation.replicas.keys().find(is_online) {
         _ if is_online(&primary) => format!(
@@ -96,10 +95,10 @@ pub fn id_of_copies(observation: &Observation, name: &DatabaseName) -> Option<St
     let earlier = observation.database_ids.get(name).cloned();
     let Some(view) = View::of(observation) else { return earlier };
     let now = view.serving().and_then(|own| own.databases.get(name)?.id.clone());
-    let is_new = |(replica, it): (&ReplicaName, &Replica)| {
+    let is_new = |(replica, observed): (&ReplicaName, &Replica)| {
         let id =
             observation.member(replica).and_then(|group| group.databases.get(name)?.id.as_ref());
-        it.facts().is_some_and(|facts| {
+        observed.facts().is_some_and(|facts| {
             facts.databases.get(name).is_none_or(|copy| copy.in_group && id == now.as_ref())
         })
     };
@@ -122,7 +121,8 @@ pub fn remember(
             let facts = view.facts(name).filter(|_| is_in_order(name));
             let own = view.primary().filter(|own| own.members.contains_key(name));
             facts.zip(own).is_some_and(|(facts, own)| {
-                own.databases.keys().all(|it| facts.databases.get(it).is_none_or(|it| it.in_group))
+                let mut copies = own.databases.keys().filter_map(|name| facts.databases.get(name));
+                copies.all(|copy| copy.in_group)
             })
         };
         record.removed.retain(|name, _| as_removed(view, name).is_some() && !is_back(name));
@@ -134,21 +134,20 @@ pub fn remember(
             && let Some(claim) = claim_of(view, replica)
         {
             let databases = view.primary().into_iter().flat_map(|own| own.databases.values());
-            let databases = databases.filter_map(|it| it.id.clone()).collect();
-            record
-                .removed
-                .insert(replica.clone(), RemovedReplica { claim: claim.clone(), databases });
+            let databases = databases.filter_map(|database| database.id.clone()).collect();
+            let removed = RemovedReplica { claim: claim.clone(), databases };
+            record.removed.insert(replica.clone(), removed);
         }
     }
 }
 
 fn claim_of<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a String> {
-    view.observation.claims.as_ref()?.get(&claim::name(claim::DATA, name))?.uid.as_ref()
+    view.observation.claim(&claim::name(claim::DATA, name))?.uid.as_ref()
 }
 
 /// What a replica had when the operator removed it, if it still has that claim.
 fn as_removed<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a RemovedReplica> {
-    view.record.removed.get(name).filter(|it| claim_of(view, name) == Some(&it.claim))
+    view.record.removed.get(name).filter(|removed| claim_of(view, name) == Some(&removed.claim))
 }
 
 /// Whether a replica has its copy of the present database from before the operator removed it. A
@@ -179,10 +178,8 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
             } else {
                 continue;
             };
-            let is_old = facts
-                .databases
-                .get(name)
-                .is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group);
+            let copy = facts.databases.get(name);
+            let is_old = copy.is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group);
             if !is_old || !follows(group, primary) || database.seeding.contains(replica) {
                 continue;
             }
@@ -192,10 +189,8 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
                 id: id.clone(),
             };
             let failure = observation.failure(replica.as_str(), Work::JoinOldCopy(name.clone()));
-            let successor = match failure
-                .and_then(|it| it.number)
-                .is_some_and(|number| CANNOT_JOIN.contains(&number))
-            {
+            let number = failure.and_then(|failing| failing.number);
+            let successor = match number.is_some_and(|number| CANNOT_JOIN.contains(&number)) {
                 true => Successor::Vouched(why),
                 false => Successor::Unknown,
             };
@@ -219,12 +214,11 @@ pub fn unprotected(view: &View<'_>) -> Option<Message> {
         let is_listed = |name: &DatabaseName| {
             group.databases.contains_key(name)
                 || name.as_str() == UNFINISHED
-                || desired::databases(observation).iter().any(|it| it.0 == name)
+                || desired::databases(observation).iter().any(|(listed, _)| *listed == name)
         };
-        let alone = facts
-            .databases
-            .iter()
-            .filter(move |(name, it)| !it.in_group && it.state == "ONLINE" && !is_listed(name));
+        let alone = facts.databases.iter().filter(move |(name, database)| {
+            !database.in_group && database.state == "ONLINE" && !is_listed(name)
+        });
         alone.map(move |(name, _)| format!("{name} on {replica}"))
     });
     Some(Message::with_remedy(

@@ -38,7 +38,10 @@ pub fn unmet(observation: &Observation) -> Option<(Reason, Message)> {
 fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<Message> {
     // Only replicas with data are checked. A configuration-only replica may run Express, and it is
     // not documented what Express reports here.
-    if mode.holds_data() && !server.hadr_enabled {
+    if !mode.holds_data() {
+        return None;
+    }
+    if !server.hadr_enabled {
         return Some(Message::with_remedy(
             format!(
                 "{name} runs without Always On (IsHadrEnabled is 0): its mssql.conf is not the one \
@@ -48,12 +51,8 @@ fn alone(name: &ReplicaName, mode: Mode, server: &Server) -> Option<Message> {
         ));
     }
     let edition = WITHOUT_GROUPS.iter().find(|edition| server.edition.starts_with(**edition))?;
-    mode.holds_data().then(|| {
-        Message::with_remedy(
-            format!("{name} runs {edition}, which has no availability groups"),
-            "set spec.edition, then delete the pod",
-        )
-    })
+    let cause = format!("{name} runs {edition}, which has no availability groups");
+    Some(Message::with_remedy(cause, "set spec.edition, then delete the pod"))
 }
 
 /// A message for an image whose SQL Server shortens the name of its host. The replicas of a group
@@ -139,7 +138,7 @@ fn basic(observation: &Observation) -> Option<Message> {
         ));
     }
     let standard = |facts: &Facts| facts.server.edition.starts_with("Standard");
-    let mut replicas = observation.wanted().filter(|(_, replica)| replica.mode.holds_data());
+    let mut replicas = observation.data_replicas();
     let (name, _) = replicas.find(|(_, replica)| replica.facts().is_some_and(standard))?;
     Some(Message::with_remedy(
         format!(
@@ -156,20 +155,18 @@ fn other_version(observation: &Observation) -> Option<Message> {
     let primary = observation.primary_name().or(observation.group.first());
     let own = &observation.facts(primary?)?.server.version;
     let own_major = major(own)?;
-    let answers = observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)));
-    let mut newcomers = answers.filter(|(_, facts)| facts.group.is_none());
-    let other = newcomers
-        .find(|(_, facts)| major(&facts.server.version).is_some_and(|other| other != own_major));
-    other.map(|(name, facts)| {
-        Message::with_remedy(
-            format!(
-                "{name} runs {}, the group {own}: a replica of another major version cannot be \
-                 added",
-                facts.server.version
-            ),
-            "use one spec.image for all, then delete the pod",
-        )
-    })
+    let mut newcomers = answers(observation).filter(|(_, facts)| facts.group.is_none());
+    let is_other = |server: &Server| major(&server.version).is_some_and(|other| other != own_major);
+    let (name, facts) = newcomers.find(|(_, facts)| is_other(&facts.server))?;
+    let other = &facts.server.version;
+    let cause = format!(
+        "{name} runs {other}, the group {own}: a replica of another major version cannot be added"
+    );
+    Some(Message::with_remedy(cause, "use one spec.image for all, then delete the pod"))
+}
+
+fn answers(observation: &Observation) -> impl Iterator<Item = (&ReplicaName, &Facts)> {
+    observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)))
 }
 
 /// A message about the first instance in `whose` whose collation differs from the spec. SQL Server
@@ -180,11 +177,10 @@ pub fn other_collation(
     whose: impl Fn(&Facts) -> bool,
 ) -> Option<Message> {
     let wanted = &observation.group.pods.collation;
-    let mut answers =
-        observation.wanted().filter_map(|(name, replica)| Some((name, replica.facts()?)));
     let is_other =
         |server: &Server| !server.collation.is_empty() && !is_same(&server.collation, wanted);
-    let (name, facts) = answers.find(|(_, facts)| whose(facts) && is_other(&facts.server))?;
+    let (name, facts) =
+        answers(observation).find(|(_, facts)| whose(facts) && is_other(&facts.server))?;
     let own = &facts.server.collation;
     Some(Message::with_remedy(
         format!(

@@ -27,7 +27,7 @@ const ROUTE_REFUSAL_THRESHOLD: Duration = Duration::from_secs(3);
 fn refused<'a>(view: &View<'a>) -> Option<&'a Failing> {
     view.observation
         .failure(view.observation.group.name.as_str(), Work::Route)
-        .filter(|it| it.lasting >= ROUTE_REFUSAL_THRESHOLD)
+        .filter(|failing| failing.lasting >= ROUTE_REFUSAL_THRESHOLD)
 }
 
 /// Whether the Services cannot be changed at present.
@@ -38,19 +38,16 @@ pub fn is_refused(view: &View<'_>) -> bool {
 /// A sentence about a primary that serves while the API server refuses to lead the Services to it.
 pub fn not_routed(view: &View<'_>) -> Option<Message> {
     let refused = refused(view)?;
-    (!is_routed(view) && view.record.is_settled() && view.primary_serves()).then(|| {
-        Message::with_remedy(
-            format!(
-                "{} is primary, but clients cannot be routed to it: {}",
-                view.record.primary(),
-                refused.short()
-            ),
-            format!(
-                "repair the blocking admission webhook or policy, or exempt namespace {} from it",
-                view.observation.group.namespace
-            ),
-        )
-    })
+    let primary = view.record.primary();
+    let namespace = &view.observation.group.namespace;
+    let message = Message::with_remedy(
+        format!("{primary} is primary, but clients cannot be routed to it: {}", refused.short()),
+        format!(
+            "repair the blocking admission webhook or policy, or exempt namespace {namespace} \
+             from it"
+        ),
+    );
+    (!is_routed(view) && view.record.is_settled() && view.primary_serves()).then_some(message)
 }
 
 /// A sentence about a Service that has no address from its load balancer yet.

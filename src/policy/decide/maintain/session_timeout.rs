@@ -19,18 +19,13 @@ pub fn in_force(observation: &Observation) -> Duration {
 
 /// Sets the value of the spec, or the default in place of a value that was taken out of the spec.
 pub fn steps(view: &View<'_>) -> Vec<Step> {
+    let of_spec = view.observation.group.failover.session_timeout;
     let members = view.primary().into_iter().flat_map(|own| &own.members);
     let steps = members.filter_map(|(name, member)| {
         let now = member.session_timeout?;
         let default =
             (view.observation.session_timeout_set == Some(now)).then_some(DEFAULT_SESSION_TIMEOUT);
-        let seconds = view
-            .observation
-            .group
-            .failover
-            .session_timeout
-            .or(default)
-            .filter(|wanted| *wanted != now)?;
+        let seconds = of_spec.or(default).filter(|wanted| *wanted != now)?;
         let primary = view.record.primary().clone();
         let set = Step::SetSessionTimeout {
             primary,
@@ -51,9 +46,6 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 pub fn remembered(observation: &Observation) -> Option<u32> {
     let view = View::of(observation);
     let is_undone = view.is_some_and(|view| view.primary_serves() && steps(&view).is_empty());
-    observation
-        .group
-        .failover
-        .session_timeout
-        .or(observation.session_timeout_set.filter(|_| !is_undone))
+    let of_spec = observation.group.failover.session_timeout;
+    of_spec.or(observation.session_timeout_set.filter(|_| !is_undone))
 }

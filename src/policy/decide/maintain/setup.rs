@@ -81,7 +81,8 @@ fn import(
     let hashed = hash(certificate);
     let present = entry.and_then(|entry| entry.certificate.as_ref()) == Some(&hashed);
     let is_unsafe = || {
-        View::of(observation).is_some_and(|it| it.is_shared_with_former_primary(partner, &hashed))
+        View::of(observation)
+            .is_some_and(|view| view.is_shared_with_former_primary(partner, &hashed))
     };
     (!present && entry.is_none_or(|entry| entry.admitted) && !is_unsafe()).then(|| {
         Step::ImportPartner {
@@ -193,12 +194,9 @@ pub fn disable_sa(observation: &Observation) -> Vec<Step> {
 
 /// A message about instances that refuse every administrator the operator knows.
 pub fn refused(observation: &Observation) -> Option<(Reason, Message)> {
-    let answering = observation
-        .replicas
-        .iter()
-        .filter(|(_, replica)| !matches!(replica.probe, Probe::Silent { .. }));
-    let refusing = answering.filter(|(_, it)| {
-        it.admin_refused.is_some_and(|refusal| refusal.lasting >= SA_SETUP_TIMEOUT)
+    let refusing = observation.replicas.iter().filter(|(_, replica)| {
+        !matches!(replica.probe, Probe::Silent { .. })
+            && replica.admin_refused.is_some_and(|refusal| refusal.lasting >= SA_SETUP_TIMEOUT)
     });
     let refusing = list(refusing.map(|(name, _)| name))?;
     let (secret, key) = &observation.group.pods.admin_secret;

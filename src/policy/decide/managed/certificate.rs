@@ -17,13 +17,11 @@ use std::collections::BTreeSet;
 
 pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
     let observation = view.observation;
-    let all = read(view, |it| &it.keys);
+    let all = read(view, |found| &found.keys);
     let mut differences = Vec::new();
     for secret in &observation.group.managed.certificates {
-        differences.extend(
-            given(observation.managed.secrets.certificates.get(secret), Reason::CertificateRefused)
-                .err(),
-        );
+        let content = observation.managed.secrets.certificates.get(secret);
+        differences.extend(given(content, Reason::CertificateRefused).err());
         differences.extend(all.iter().filter_map(|(name, keys)| install(view, name, keys, secret)));
     }
     let Some((listed, primary)) =
@@ -46,11 +44,8 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         );
         differences.push(Difference::new(Reason::CertificateNotInSpec, message));
         for (replica, _) in all.iter().filter(|(_, keys)| !keys.has_private_key(thumbprint)) {
-            differences.push(Difference::on(
-                replica,
-                Reason::CertificateMissing,
-                format!("lacks certificate {thumbprint}"),
-            ));
+            let message = format!("lacks certificate {thumbprint}");
+            differences.push(Difference::on(replica, Reason::CertificateMissing, message));
         }
     }
     differences
@@ -73,7 +68,7 @@ fn install(
         Some(found) if found.has_private_key => ObjectChange::GrantCertificate(found.name.clone()),
         found => ObjectChange::InstallCertificate {
             certificate,
-            existing: found.map(|it| it.name.clone()),
+            existing: found.map(|found| found.name.clone()),
         },
     };
     let mut difference = Difference::change(view, replica, change);
@@ -112,18 +107,12 @@ pub(super) fn master_keys(view: &View<'_>) -> Vec<Difference> {
     let mut differences = Vec::new();
     for listed in observation.group.managed.master_keys.keys() {
         let password =
-            match given(observation.managed.secrets.master_keys.get(listed), Reason::ObjectRefused)
-            {
-                Ok(password) => password,
-                Err(wrong) => {
-                    differences.push(wrong);
-                    continue;
-                }
-            };
+            given(observation.managed.secrets.master_keys.get(listed), Reason::ObjectRefused);
+        let Ok(password) = password.map_err(|wrong| differences.push(wrong)) else { continue };
         let database = observation.spelled(listed);
-        for (replica, registered) in read(view, |it| &it.master_keys) {
+        for (replica, registered) in read(view, |found| &found.master_keys) {
             let copy = view.facts(replica).and_then(|facts| facts.databases.get(database));
-            if copy.is_none_or(|it| it.state != "ONLINE")
+            if copy.is_none_or(|copy| copy.state != "ONLINE")
                 || registered.get(database.as_str()) == Some(&password.version)
             {
                 continue;

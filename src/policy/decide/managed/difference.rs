@@ -26,35 +26,29 @@ pub struct Difference {
 
 impl Difference {
     pub fn new(reason: Reason, message: impl Into<Message>) -> Self {
-        Self {
-            replica: None,
-            reason,
-            message: message.into().map_cause(|cause| format!("{cause:.MAX_MESSAGE_LENGTH$}")),
-            steps: vec![],
-        }
+        let message = message.into().map_cause(|cause| format!("{cause:.MAX_MESSAGE_LENGTH$}"));
+        Self { replica: None, reason, message, steps: vec![] }
     }
 
     pub fn on(replica: &ReplicaName, reason: Reason, message: impl Into<Message>) -> Self {
         Self { replica: Some(replica.clone()), ..Self::new(reason, message) }
     }
 
-    /// One that a change ends. The instance gets it only if it was read after its last change.
+    /// A difference that `change` fixes. The step is planned only if the instance was read after
+    /// its last change.
     pub fn change(view: &View<'_>, replica: &ReplicaName, change: ObjectChange) -> Self {
         let facts = &view.observation.managed;
         let title = change.title();
-        let failed = facts.instances.get(replica).and_then(|it| it.failed.get(&title));
-        let mut difference = match failed.and_then(|it| it.lasting.as_ref()) {
+        let failed = facts.instances.get(replica).and_then(|instance| instance.failed.get(&title));
+        let mut difference = match failed.and_then(|failed| failed.lasting.as_ref()) {
             Some(error) => {
-                let (reason, remedy) = if_refused(&change, failed.and_then(|it| it.number));
-                Self::on(
-                    replica,
-                    reason,
-                    Message::with_remedy(format!("{title} fails: {error}"), remedy),
-                )
+                let (reason, remedy) = if_refused(&change, failed.and_then(|failed| failed.number));
+                let message = Message::with_remedy(format!("{title} fails: {error}"), remedy);
+                Self::on(replica, reason, message)
             }
             None => Self::on(replica, Reason::Applying, title),
         };
-        if facts.is_fresh(replica) && failed.is_none_or(|it| it.is_due) {
+        if facts.is_fresh(replica) && failed.is_none_or(|failed| failed.is_due) {
             difference.steps.push(Step::Managed {
                 replica: replica.clone(),
                 epoch: view.record.epoch,
@@ -75,7 +69,7 @@ impl Difference {
 
     pub fn in_words(&self) -> Message {
         match &self.replica {
-            Some(replica) => self.message.clone().map_cause(|cause| format!("{replica}: {cause}")),
+            Some(replica) => self.message.clone().prefixed(format!("{replica}: ")),
             None => self.message.clone(),
         }
     }
@@ -112,7 +106,7 @@ pub fn read<'a, T: 'a>(
     kind: fn(&FoundObjects) -> &Option<T>,
 ) -> Vec<(&'a ReplicaName, &'a T)> {
     let instances = view.observation.managed.instances.iter();
-    instances.filter_map(|(name, it)| Some((name, kind(&it.found).as_ref()?))).collect()
+    instances.filter_map(|(name, instance)| Some((name, kind(&instance.found).as_ref()?))).collect()
 }
 
 /// The content of a Secret, or why there is none. `reason` is that for a wrong one.

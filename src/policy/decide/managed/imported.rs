@@ -27,12 +27,12 @@ pub(super) fn entries(
     known: &Entries,
 ) -> Result<Entries, Difference> {
     let mut entries = known.clone();
-    entries.retain(|_, it| it.is_imported);
-    entries.values_mut().for_each(|it| it.drop_at(it.version));
+    entries.retain(|_, entry| entry.is_imported);
+    entries.values_mut().for_each(|entry| entry.drop_at(entry.version));
     for (key, item) in objects(observation)?.get(&kind).into_iter().flatten() {
         entries.insert(key.clone(), Entry::new((0, 0), item.clone()));
     }
-    entries.retain(|_, it| !observation.group.managed.excludes(kind, it.item.object.name()));
+    entries.retain(|_, entry| !observation.group.managed.excludes(kind, entry.item.object.name()));
     Ok(entries)
 }
 

@@ -21,7 +21,7 @@ use crate::{
 pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
     let observation = view.observation;
     let spec = &observation.group.managed;
-    let found = read(view, |it| &it.jobs);
+    let found = read(view, |found| &found.jobs);
     let with_snapshot = found.iter().filter_map(|(name, jobs)| {
         let stored = observation.managed.found(name)?.job_snapshot.as_ref()?;
         Some(ReplicaItems { name, stored, live: items(spec, jobs, stored) })
@@ -34,28 +34,23 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
         let is_primary = replica == view.record.primary();
         let runs = is_primary && may_run_jobs(observation);
         // A job that cannot be replaced is disabled all the same.
-        let switches: Vec<_> = jobs
-            .iter()
-            .filter_map(|(name, job)| {
-                let is_current =
-                    goal.is_some_and(|goal| !goal.replica.stored.pending.contains(name));
+        let switches = jobs.iter().filter_map(|(name, job)| {
+            let is_current = goal.is_some_and(|goal| !goal.replica.stored.pending.contains(name));
 
-                match (job.is_enabled, job.is_held) {
-                    // A DBA has enabled it, so Quorate no longer holds it.
-                    (true, true) if runs => Some(switch(name, job, JobSwitch::Enabled)),
-                    _ if spec.excludes(ObjectKind::Jobs, name) => None,
-                    (_, true) if runs && is_current => Some(switch(name, job, JobSwitch::Enabled)),
-                    (true, _) if !runs => Some(switch(name, job, JobSwitch::Held)),
-                    _ => None,
-                }
-            })
-            .collect();
+            match (job.is_enabled, job.is_held) {
+                // A DBA has enabled it, so Quorate no longer holds it.
+                (true, true) if runs => Some(switch(name, job, JobSwitch::Enabled)),
+                _ if spec.excludes(ObjectKind::Jobs, name) => None,
+                (_, true) if runs && is_current => Some(switch(name, job, JobSwitch::Enabled)),
+                (true, _) if !runs => Some(switch(name, job, JobSwitch::Held)),
+                _ => None,
+            }
+        });
         let goal = goal.filter(|_| !awaits_databases(view, replica));
         let copies =
             goal.into_iter().flat_map(|goal| changes(&goal.items, &goal.replica.live, jobs));
-        differences.extend(
-            switches.into_iter().chain(copies).map(|change| announced(view, replica, jobs, change)),
-        );
+        let all = switches.chain(copies);
+        differences.extend(all.map(|change| announced(view, replica, jobs, change)));
         differences.extend(stopped_agent(view, replica));
         let own =
             jobs.iter().filter(|(name, _)| is_primary && !spec.excludes(ObjectKind::Jobs, name));
@@ -88,7 +83,8 @@ fn announced(
 
 /// Agent refuses a step whose database an import has not begun to restore.
 fn awaits_databases(view: &View<'_>, replica: &ReplicaName) -> bool {
-    let is_there = |name| view.facts(replica).is_some_and(|it| it.databases.contains_key(name));
+    let is_there =
+        |name| view.facts(replica).is_some_and(|facts| facts.databases.contains_key(name));
     view.observation.is_importing() && !desired::managed(view.observation).all(is_there)
 }
 
@@ -132,7 +128,7 @@ fn items(spec: &ManagedSpec, jobs: &AgentJobs, stored: &StoredSnapshot) -> Items
     copied.filter_map(item).collect()
 }
 
-/// None of them enables a job.
+/// The changes that give an instance the `wanted` jobs. No change enables a job.
 fn changes(wanted: &Items, live: &Items, jobs: &AgentJobs) -> Vec<ObjectChange> {
     let dropped =
         jobs.iter().filter(|(name, _)| live.contains_key(*name) && !wanted.contains_key(*name));
@@ -141,17 +137,16 @@ fn changes(wanted: &Items, live: &Items, jobs: &AgentJobs) -> Vec<ObjectChange> 
         .collect();
     for (name, item) in wanted.iter().filter(|(name, item)| live.get(*name) != Some(item)) {
         let ServerObject::Job { is_enabled, .. } = item.object else { continue };
-        changes.push(
-            match jobs.get(name).filter(|job| job.definition.as_ref() == Ok(&item.secret)) {
-                Some(job) if is_enabled => switch(name, job, JobSwitch::Held),
-                Some(job) => switch(name, job, JobSwitch::Disabled),
-                None => ObjectChange::CopyAgentJob {
-                    name: name.clone(),
-                    definition: item.secret.clone(),
-                    is_held: is_enabled,
-                },
+        let same = jobs.get(name).filter(|job| job.definition.as_ref() == Ok(&item.secret));
+        changes.push(match same {
+            Some(job) if is_enabled => switch(name, job, JobSwitch::Held),
+            Some(job) => switch(name, job, JobSwitch::Disabled),
+            None => ObjectChange::CopyAgentJob {
+                name: name.clone(),
+                definition: item.secret.clone(),
+                is_held: is_enabled,
             },
-        );
+        });
     }
     changes
 }

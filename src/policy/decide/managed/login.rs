@@ -29,12 +29,13 @@ fn offer(observation: &Observation) -> Option<&Reading> {
 }
 
 pub(super) fn has_offer(observation: &Observation) -> bool {
-    offer(observation).is_some_and(|it| !it.offered.is_empty() || !it.dropped.is_empty())
+    offer(observation)
+        .is_some_and(|leader| !leader.offered.is_empty() || !leader.dropped.is_empty())
 }
 
 pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
     let observation = view.observation;
-    let found = read(view, |it| &it.logins);
+    let found = read(view, |found| &found.logins);
     if let Some(leader) = offer(observation) {
         return found.iter().flat_map(|(name, here)| follow(view, name, here, leader)).collect();
     }
@@ -52,14 +53,14 @@ pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
     for &(name, here) in &found {
         let behind = goals
             .iter()
-            .find(|it| it.replica.name == name && !it.replica.stored.pending.is_empty());
+            .find(|goal| goal.replica.name == name && !goal.replica.stored.pending.is_empty());
         differences.extend(behind.into_iter().flat_map(|goal| apply(view, goal, here)));
         if name == view.record.primary() {
             differences.extend(not_copied(here, is_copied));
         } else if let Some((_, primary)) = primary {
             let lost = primary.system_access.difference(&here.system_access);
-            let lost = lost.filter(|it| !it.can_be_copied() && is_copied(it.holder()));
-            differences.extend(lost.map(|it| lost_access(name, it)));
+            let lost = lost.filter(|access| !access.can_be_copied() && is_copied(access.holder()));
+            differences.extend(lost.map(|access| lost_access(name, access)));
         }
     }
     differences
@@ -72,12 +73,9 @@ fn apply(view: &View<'_>, goal: &Goal<'_>, instance: &Principals) -> Vec<Differe
     for key in &stored.pending {
         if let Some(login) = taken_name(&items, key) {
             differences.push(other_sid(name, login));
-            items.retain(|it, _| !it.starts_with(key));
-            items.extend(
-                live.iter()
-                    .filter(|(it, _)| it.starts_with(key))
-                    .map(|(key, item)| (key.clone(), item.clone())),
-            );
+            let is_part = |other: &String| other.starts_with(key);
+            items.retain(|other, _| !is_part(other));
+            items.extend(live.clone().into_iter().filter(|(other, _)| is_part(other)));
         }
     }
     let source = join(&items, instance, live);
@@ -85,23 +83,15 @@ fn apply(view: &View<'_>, goal: &Goal<'_>, instance: &Principals) -> Vec<Differe
     let mut changes = comparison(view, name, &source, &here, true).changes();
     // A login of the spec is created with its own password, and with the source's SID.
     if imported::secret(view.observation).is_some() {
-        let lacking = view
-            .observation
-            .group
-            .logins
-            .iter()
-            .map(|it| &it.name)
-            .filter(|it| !has_name(instance.logins.keys(), it));
+        let of_spec = view.observation.group.logins.iter().map(|login| &login.name);
+        let lacking = of_spec.filter(|login| !has_name(instance.logins.keys(), login));
         changes.retain(|change| match change {
             ObjectChange::CarryLogin { login, .. } => !has_name(lacking.clone(), login),
             _ => true,
         });
     }
-    changes.extend(
-        of_replicas(&source, &here)
-            .into_iter()
-            .map(|change| ObjectChange::ChangePrincipal { change, even_administrators: true }),
-    );
+    let change = |change| ObjectChange::ChangePrincipal { change, even_administrators: true };
+    changes.extend(of_replicas(&source, &here).into_iter().map(change));
     differences.extend(changes.into_iter().map(|change| Difference::change(view, name, change)));
     if differences.is_empty() {
         let left = stored.pending.iter().filter_map(|key| stored.entries.get(key));
@@ -136,53 +126,49 @@ fn waiting(view: &View<'_>, replica: &ReplicaName, object: &ServerObject) -> Dif
             );
             Difference::on(replica, Reason::NotCopied, message)
         }
-        _ => Difference::on(
-            replica,
-            Reason::Applying,
-            format!("{object} waits for what it names to exist here"),
-        ),
+        _ => {
+            let message = format!("{object} waits for what it names to exist here");
+            Difference::on(replica, Reason::Applying, message)
+        }
     }
 }
 
 /// The name of the login with this key, if one with another SID has it, too.
 fn taken_name<'a>(items: &'a Items, key: &str) -> Option<&'a str> {
     let ServerObject::Login(login, _) = &items.get(key)?.object else { return None };
-    let logins = items.values().filter(|it| matches!(it.object, ServerObject::Login(..)));
-    (logins.filter(|it| is_same(it.object.name(), login.as_str())).count() > 1)
+    let logins = items.values().filter(|item| matches!(item.object, ServerObject::Login(..)));
+    (logins.filter(|item| is_same(item.object.name(), login.as_str())).count() > 1)
         .then_some(login.as_str())
 }
 
 fn other_sid(replica: &ReplicaName, login: &str) -> Difference {
     let remedy = "run DROP LOGIN there; it is re-created with the right SID";
-    Difference::on(
-        replica,
-        Reason::LoginsDiffer,
-        Message::with_remedy(format!("login {login} has a different SID here"), remedy),
-    )
+    let message = Message::with_remedy(format!("login {login} has a different SID here"), remedy);
+    Difference::on(replica, Reason::LoginsDiffer, message)
 }
 
 /// The changes that need a snapshot: only that shows what was dropped.
 fn of_replicas(source: &Principals, here: &Principals) -> Vec<PrincipalChange> {
-    let logins = here.logins.iter().filter(|(_, it)| {
-        it.disabled && !source.logins.values().any(|wanted| wanted.sid == it.sid)
+    let logins = here.logins.iter().filter(|(_, facts)| {
+        facts.disabled && !source.logins.values().any(|wanted| wanted.sid == facts.sid)
     });
     let directory = source.directory.iter().filter_map(|(name, &is_external)| {
-        let &disabled = source.others.get(name).filter(|it| here.others.get(name) != Some(it))?;
+        let &disabled =
+            source.others.get(name).filter(|disabled| here.others.get(name) != Some(disabled))?;
         Some(PrincipalChange::SetDirectoryLogin { name: name.clone(), is_external, disabled })
     });
-    let of_dropped_role = |it: &&SystemAccess| it.login.is_none() && !source.has_role_of(it);
-    let access = here.system_access.iter().filter(|it| it.can_be_copied());
+    let of_dropped_role =
+        |access: &&SystemAccess| access.login.is_none() && !source.has_role_of(access);
+    let access = here.system_access.iter().filter(|access| access.can_be_copied());
     let mut access: Vec<_> = access.filter(of_dropped_role).cloned().collect();
-    access.sort_by_key(|it| it.right == AccessRight::Exists);
+    access.sort_by_key(|access| access.right == AccessRight::Exists);
+    let dropped = here.directory.keys().filter(|name| !source.has(name));
     logins
-        .map(|(login, it)| PrincipalChange::Drop { login: login.clone(), sid: it.sid.clone() })
-        .chain(
-            here.directory
-                .keys()
-                .filter(|name| !source.has(name))
-                .cloned()
-                .map(PrincipalChange::DropDirectoryLogin),
-        )
+        .map(|(login, facts)| PrincipalChange::Drop {
+            login: login.clone(),
+            sid: facts.sid.clone(),
+        })
+        .chain(dropped.cloned().map(PrincipalChange::DropDirectoryLogin))
         .chain(here.roles.difference(&source.roles).cloned().map(PrincipalChange::DropRole))
         .chain(access.into_iter().map(PrincipalChange::RemoveAccess))
         .chain(directory)
@@ -196,7 +182,8 @@ fn comparison<'a>(
     here: &'a Principals,
     with_rights: bool,
 ) -> LoginComparison<'a> {
-    let databases = view.facts(replica).into_iter().flat_map(|it| it.databases.keys()).collect();
+    let databases =
+        view.facts(replica).into_iter().flat_map(|facts| facts.databases.keys()).collect();
     LoginComparison { source, here, databases, with_rights }
 }
 
@@ -208,9 +195,9 @@ fn follow(
     leader: &Reading,
 ) -> Vec<Difference> {
     let mut source = Principals { languages: [].into(), ..here.clone() };
-    source.logins.retain(|_, it| {
-        !leader.dropped.contains(&it.sid)
-            && !leader.offered.values().any(|offered| offered.sid == it.sid)
+    source.logins.retain(|_, facts| {
+        !leader.dropped.contains(&facts.sid)
+            && !leader.offered.values().any(|offered| offered.sid == facts.sid)
     });
     let own: Vec<_> = source.logins.keys().cloned().collect();
     let mut differences = Vec::new();
@@ -227,7 +214,8 @@ fn follow(
             differences.push(Difference::on(replica, Reason::ObjectRefused, message));
         }
         source.logins.insert(login.clone(), facts.clone());
-        source.passwords.extend(leader.passwords.get(login).map(|it| (login.clone(), it.clone())));
+        let hash = leader.passwords.get(login).cloned();
+        source.passwords.extend(hash.map(|hash| (login.clone(), hash)));
         // One that may not connect is offered as disabled.
         source.permissions.insert(Permission {
             grantee: login.to_string(),
@@ -259,11 +247,11 @@ pub fn refused_for_twin(observation: &Observation) -> Option<Message> {
     let view = View::of(observation)
         .filter(|_| has_offer(observation) && !observation.group.managed.copies(kind))?;
     let mut instances = observation.managed.instances.iter();
-    let unread =
-        instances.find_map(|(name, it)| Some(format!("{name}: {}", it.errors.get(&kind)?).into()));
-    unread.or_else(|| {
-        Some(compare(&view).iter().find(|it| it.reason != Reason::Applying)?.in_words())
-    })
+    let unread = instances.find_map(|(name, instance)| {
+        Some(format!("{name}: {}", instance.errors.get(&kind)?).into())
+    });
+    let is_refused = |difference: &Difference| difference.reason != Reason::Applying;
+    unread.or_else(|| Some(compare(&view).into_iter().find(is_refused)?.in_words()))
 }
 
 fn not_copied(primary: &Principals, is_copied: impl Fn(&str) -> bool) -> Vec<Difference> {
@@ -271,18 +259,12 @@ fn not_copied(primary: &Principals, is_copied: impl Fn(&str) -> bool) -> Vec<Dif
     let logins = primary.others.keys().filter(|name| {
         !primary.directory.contains_key(*name) && !name.contains('\\') && is_copied(name)
     });
-    let permissions = primary
-        .permissions
-        .iter()
-        .filter(|it| matches!(it.on, Securable::Other(_)) && is_copied(&it.grantee));
+    let permissions = primary.permissions.iter().filter(|permission| {
+        matches!(permission.on, Securable::Other(_)) && is_copied(&permission.grantee)
+    });
     let all =
         logins.map(|name| format!("login {name}")).chain(permissions.map(Permission::to_string));
     let remedy = "use spec.serverObjects.scripts, and list the login in spec.serverObjects.exclude";
-    all.map(|what| {
-        Difference::new(
-            Reason::NotCopied,
-            Message::with_remedy(format!("{what} is not copied"), remedy),
-        )
-    })
-    .collect()
+    let messages = all.map(|what| Message::with_remedy(format!("{what} is not copied"), remedy));
+    messages.map(|message| Difference::new(Reason::NotCopied, message)).collect()
 }

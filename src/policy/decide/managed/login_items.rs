@@ -2,7 +2,7 @@
 
 use crate::model::{
     LoginName,
-    managed::{AccessRight, Item, Items, LoginFacts, PART, Principals, Securable, ServerObject},
+    managed::{AccessRight, Item, Items, PART, Principals, Securable, ServerObject},
 };
 
 /// A SQL login is known by its SID, as the users of databases know it. SQL Server's own roles
@@ -46,36 +46,27 @@ fn part(object: &ServerObject) -> Option<String> {
 pub fn split(principals: &Principals) -> Items {
     let mut objects = Vec::new();
     for (login, facts) in &principals.logins {
-        objects.push(ServerObject::Login(
-            login.clone(),
-            LoginFacts { default_database: None, ..facts.clone() },
-        ));
+        let mut facts = facts.clone();
+        let database = facts.default_database.take();
+        objects.push(ServerObject::Login(login.clone(), facts));
         objects.push(ServerObject::NoConnect(login.to_string()));
-        objects.extend(
-            facts
-                .default_database
-                .clone()
-                .map(|it| ServerObject::DefaultDatabase(login.clone(), it)),
-        );
+        objects.extend(database.map(|name| ServerObject::DefaultDatabase(login.clone(), name)));
     }
     for (name, &is_external) in &principals.directory {
         let disabled = principals.others.get(name) == Some(&true);
         objects.push(ServerObject::DirectoryLogin { name: name.clone(), is_external, disabled });
         objects.push(ServerObject::NoConnect(name.clone()));
     }
-    objects.extend(
-        principals
-            .languages
-            .iter()
-            .map(|(login, it)| ServerObject::Language(login.clone(), it.clone())),
-    );
+    for (login, language) in &principals.languages {
+        objects.push(ServerObject::Language(login.clone(), language.clone()));
+    }
     objects.extend(principals.roles.iter().cloned().map(ServerObject::Role));
     objects.extend(principals.memberships.iter().cloned().map(ServerObject::Membership));
     // A row for CONNECT SQL takes the place of `NoConnect`.
-    let permissions =
-        principals.permissions.iter().filter(|it| !matches!(it.on, Securable::Other(_)));
+    let permissions = principals.permissions.iter();
+    let permissions = permissions.filter(|right| !matches!(right.on, Securable::Other(_)));
     objects.extend(permissions.cloned().map(ServerObject::Permission));
-    let access = principals.system_access.iter().filter(|it| it.can_be_copied());
+    let access = principals.system_access.iter().filter(|access| access.can_be_copied());
     objects.extend(access.cloned().map(ServerObject::SystemAccess));
     let passwords = principals.passwords.iter().map(|(login, hash)| Item {
         object: ServerObject::Password(login.clone()),
@@ -110,7 +101,7 @@ pub(super) fn join(items: &Items, instance: &Principals, live: &Items) -> Princi
             ServerObject::Login(login, facts) => all.logins.extend([(login, facts)]),
             ServerObject::Password(login) => all.passwords.extend([(login, item.secret.clone())]),
             ServerObject::DefaultDatabase(login, database) => {
-                all.logins.entry(login).and_modify(|it| it.default_database = Some(database));
+                all.logins.entry(login).and_modify(|facts| facts.default_database = Some(database));
             }
             ServerObject::Language(login, language) => all.languages.extend([(login, language)]),
             ServerObject::DirectoryLogin { name, is_external, disabled } => {

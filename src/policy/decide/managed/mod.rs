@@ -57,7 +57,7 @@ fn rules(observation: &Observation, kind: ObjectKind) -> KindRules {
     }
 }
 
-/// The kinds that are read. A follower needs some without a word in its spec.
+/// The kinds of server objects to read. A follower twin needs some that its spec does not ask for.
 pub fn kinds(observation: &Observation) -> Vec<ObjectKind> {
     let is_for_twin = |kind| match kind {
         ObjectKind::Certificates => twin::objects::needed(observation).next().is_some(),
@@ -71,23 +71,18 @@ pub fn kinds(observation: &Observation) -> Vec<ObjectKind> {
 fn compare(view: &View<'_>, kind: ObjectKind) -> Vec<Difference> {
     let observation = view.observation;
     let mut differences = (rules(observation, kind).compare)(view);
-    for (name, replica) in observation.wanted() {
-        if !replica.mode.holds_data()
-            || kind == ObjectKind::Routing && name != view.record.primary()
-        {
+    for (name, _) in observation.data_replicas() {
+        if kind == ObjectKind::Routing && name != view.record.primary() {
             continue;
         }
-        let instance = observation.managed.instances.get(name);
-        differences.extend(match instance.map(|it| it.errors.get(&kind)) {
-            None => Some(Difference::on(name, Reason::NotRead, "not read yet")),
-            Some(error) => error.map(|error| {
-                Difference::on(
-                    name,
-                    Reason::ReadFails,
-                    format!("reading its {kind} fails: {error}"),
-                )
-            }),
-        });
+        let Some(instance) = observation.managed.instances.get(name) else {
+            differences.push(Difference::on(name, Reason::NotRead, "not read yet"));
+            continue;
+        };
+        if let Some(error) = instance.errors.get(&kind) {
+            let message = format!("reading its {kind} fails: {error}");
+            differences.push(Difference::on(name, Reason::ReadFails, message));
+        }
     }
     differences
 }
@@ -97,7 +92,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for kind in kinds(view.observation) {
         let mut counts = BTreeMap::new();
-        for difference in compare(view, kind).into_iter().filter(|it| !it.steps.is_empty()) {
+        for difference in compare(view, kind).into_iter().filter(|found| !found.steps.is_empty()) {
             let count = counts.entry(difference.replica).or_insert(0);
             *count += 1;
             if *count <= MAX_CHANGES_PER_RECONCILE {
@@ -110,7 +105,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
 
 /// Whether a change has just been made, so that the next one may follow soon.
 pub fn is_busy(observation: &Observation) -> bool {
-    observation.managed.instances.values().any(|it| !it.is_fresh)
+    observation.managed.instances.values().any(|instance| !instance.is_fresh)
 }
 
 /// What the spec asks for and is not so, for each condition that the group has.
@@ -132,9 +127,9 @@ pub fn by_condition(view: &View<'_>) -> Vec<(ConditionType, Vec<Difference>)> {
 pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
     let kinds = [ObjectKind::Certificates, ObjectKind::Logins, ObjectKind::Jobs].into_iter();
     let wanted = kinds.filter(|kind| rules(view.observation, *kind).is_wanted);
-    wanted
-        .flat_map(|kind| compare(view, kind))
-        .find(|it| it.replica.as_ref() == Some(replica) && !it.reason.has(Effect::Advisory))
+    wanted.flat_map(|kind| compare(view, kind)).find(|difference| {
+        difference.replica.as_ref() == Some(replica) && !difference.reason.has(Effect::Advisory)
+    })
 }
 
 /// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot
@@ -146,10 +141,10 @@ pub fn awaited_by_import(view: &View<'_>) -> Option<Message> {
     let mut kinds = observation.group.managed.copied.keys();
     let unstored = kinds.find_map(|kind| snapshot::awaits_import(view, *kind));
     let logins = || {
-        let is_next = |it: &Difference| {
-            it.replica.as_ref() == Some(primary)
-                && it.reason == Reason::Applying
-                && (!it.steps.is_empty() || !observation.managed.is_fresh(primary))
+        let is_next = |difference: &Difference| {
+            difference.replica.as_ref() == Some(primary)
+                && difference.reason == Reason::Applying
+                && (!difference.steps.is_empty() || !observation.managed.is_fresh(primary))
         };
         login::compare(view).into_iter().find(is_next).or_else(|| spec_login::awaits_sid(view))
     };

@@ -46,7 +46,7 @@ impl LoginComparison<'_> {
     /// A login of the group's own spec is left alone, unless it is the source's.
     fn may_change(&self, login: &LoginName) -> bool {
         let is_sources = self.source.logins.get(login).is_some_and(|original| {
-            self.here.logins.get(login).is_none_or(|it| it.sid == original.sid)
+            self.here.logins.get(login).is_none_or(|facts| facts.sid == original.sid)
         });
         (is_sources || !has_name(&self.here.in_spec, login))
             && (self.with_rights || !self.here.is_administrator(login))
@@ -69,7 +69,7 @@ impl LoginComparison<'_> {
         };
         let hash = self.source.passwords.get(login)?;
         let keeps_password = has_name(&self.here.in_spec, login);
-        let is_done = found.is_some_and(|it| it.is_like(&facts))
+        let is_done = found.is_some_and(|own| own.is_like(&facts))
             && (keeps_password || self.here.passwords.get(login) == Some(hash));
         (!is_done).then(|| ObjectChange::CarryLogin {
             login: login.clone(),
@@ -83,7 +83,7 @@ impl LoginComparison<'_> {
     fn language(&self, login: &LoginName) -> Option<PrincipalChange> {
         let language = self.source.languages.get(login)?;
         let sid = self.here.logins.get(login)?.sid.clone();
-        let differs = self.here.languages.get(login).is_none_or(|it| !is_same(it, language));
+        let differs = self.here.languages.get(login).is_none_or(|own| !is_same(own, language));
         differs.then(|| PrincipalChange::SetLanguage {
             login: login.clone(),
             sid,
@@ -99,50 +99,35 @@ impl LoginComparison<'_> {
     fn permissions(&self) -> Vec<PrincipalChange> {
         use PrincipalChange::{AddMember, CreateRole, DropMember, Revoke, Set};
         let Self { here, source, .. } = self;
-        let can_join = |it: &&Membership| self.is_shared(&it.member) && here.has(&it.role);
-        let can_set = |it: &&Permission| {
-            let has_securable = match &it.on {
+        let can_join = |membership: &&Membership| {
+            self.is_shared(&membership.member) && here.has(&membership.role)
+        };
+        let can_set = |permission: &&Permission| {
+            let has_securable = match &permission.on {
                 Securable::Login(name) | Securable::Role(name) => {
                     here.has(name) || !source.has(name)
                 }
                 Securable::Server | Securable::Endpoint(_) => true,
                 Securable::Other(_) => false,
             };
-            has_securable && self.is_shared(&it.grantee)
+            has_securable && self.is_shared(&permission.grantee)
         };
         let revoked: Vec<_> =
             here.permissions.difference(&source.permissions).filter(can_set).collect();
         // A REVOKE would also undo the new state of its permission.
-        let waits = |it: &Permission| {
-            revoked.iter().any(|old| old.grantee == it.grantee && old.name == it.name)
+        let waits = |new: &Permission| {
+            revoked.iter().any(|old| old.grantee == new.grantee && old.name == new.name)
         };
         let missing = source.permissions.difference(&here.permissions).filter(can_set);
         let mut changes: Vec<_> = revoked.iter().copied().cloned().map(Revoke).collect();
-        changes.extend(missing.filter(|it| !waits(it)).cloned().map(Set));
+        changes.extend(missing.filter(|permission| !waits(permission)).cloned().map(Set));
         // SQL Server's own roles differ between builds.
-        changes.extend(
-            source
-                .roles
-                .difference(&here.roles)
-                .filter(|it| !it.starts_with("##"))
-                .cloned()
-                .map(CreateRole),
-        );
-        changes.extend(
-            here.memberships
-                .difference(&source.memberships)
-                .filter(can_join)
-                .cloned()
-                .map(DropMember),
-        );
-        changes.extend(
-            source
-                .memberships
-                .difference(&here.memberships)
-                .filter(can_join)
-                .cloned()
-                .map(AddMember),
-        );
+        let roles = source.roles.difference(&here.roles).filter(|role| !role.starts_with("##"));
+        changes.extend(roles.cloned().map(CreateRole));
+        let surplus = here.memberships.difference(&source.memberships).filter(can_join);
+        changes.extend(surplus.cloned().map(DropMember));
+        let missing = source.memberships.difference(&here.memberships).filter(can_join);
+        changes.extend(missing.cloned().map(AddMember));
         changes
     }
 
@@ -150,18 +135,19 @@ impl LoginComparison<'_> {
     /// they would also undo the new state of a permission.
     fn system_access(&self) -> Vec<PrincipalChange> {
         let Self { here, source, .. } = self;
-        let counts = |it: &&SystemAccess| {
-            it.can_be_copied()
-                && it.login.as_ref().map_or_else(|| source.has_role_of(it), |it| self.is_shared(it))
+        let counts = |access: &&SystemAccess| match &access.login {
+            Some(login) => access.can_be_copied() && self.is_shared(login),
+            None => access.can_be_copied() && source.has_role_of(access),
         };
         let surplus = here.system_access.difference(&source.system_access).filter(counts);
         let mut surplus: Vec<_> = surplus.cloned().collect();
-        surplus.sort_by_key(|it| it.right == AccessRight::Exists);
-        let waits = |it: &SystemAccess| surplus.iter().any(|old| old.holder() == it.holder());
+        surplus.sort_by_key(|access| access.right == AccessRight::Exists);
+        let waits =
+            |access: &SystemAccess| surplus.iter().any(|old| old.holder() == access.holder());
         let missing = source.system_access.difference(&here.system_access).filter(counts);
-        let mut missing: Vec<_> =
-            missing.filter(|it| !waits(it) && here.has_securable_of(it)).cloned().collect();
-        missing.sort_by_key(|it| it.right != AccessRight::Exists);
+        let possible = missing.filter(|access| !waits(access) && here.has_securable_of(access));
+        let mut missing: Vec<_> = possible.cloned().collect();
+        missing.sort_by_key(|access| access.right != AccessRight::Exists);
         let removals = surplus.into_iter().map(PrincipalChange::RemoveAccess);
         removals.chain(missing.into_iter().map(PrincipalChange::AddAccess)).collect()
     }
@@ -169,19 +155,17 @@ impl LoginComparison<'_> {
     /// The source's permissions in `master` and `msdb` that this instance lacks, and cannot get.
     pub fn lost_access(&self) -> impl Iterator<Item = &SystemAccess> {
         let missing = self.source.system_access.difference(&self.here.system_access);
-        missing.filter(|it| !self.here.has_securable_of(it))
+        missing.filter(|access| !self.here.has_securable_of(access))
     }
 
     /// A login of the stage's spec that has only the name or only the SID of one of the source's.
     pub fn conflict(&self) -> Option<&LoginName> {
         let originals = &self.source.logins;
-        let mut own = self
-            .here
-            .logins
-            .iter()
-            .filter(|(login, _)| self.with_rights && !self.may_change(login));
+        let logins = self.here.logins.iter();
+        let mut own = logins.filter(|(login, _)| self.with_rights && !self.may_change(login));
         let found = own.find(|(login, facts)| {
-            has_name(originals.keys(), login) || originals.values().any(|it| it.sid == facts.sid)
+            has_name(originals.keys(), login)
+                || originals.values().any(|original| original.sid == facts.sid)
         });
         found.map(|(login, _)| login)
     }
@@ -205,8 +189,8 @@ fn makes_room(
     login: &LoginName,
 ) -> Option<PrincipalChange> {
     let LoginFacts { sid, disabled, .. } = here.get(login)?;
-    let original = source.iter().find(|(_, it)| it.sid == *sid);
-    if !disabled && original.is_none_or(|(_, it)| it.disabled) {
+    let original = source.iter().find(|(_, facts)| facts.sid == *sid);
+    if !disabled && original.is_none_or(|(_, facts)| facts.disabled) {
         return Some(PrincipalChange::Disable { login: login.clone(), sid: sid.clone() });
     }
     let to = match original {

@@ -22,7 +22,7 @@ const ROUTING_GRACE_PERIOD: Duration = Duration::from_mins(1);
 pub(super) fn is_wanted(observation: &Observation) -> bool {
     observation.group.managed.routing.is_some()
         || observation.managed.had_routing
-            && found(observation).is_none_or(|it| removal(it).is_some())
+            && found(observation).is_none_or(|found| removal(found).is_some())
 }
 
 fn found(observation: &Observation) -> Option<&FoundRouting> {
@@ -46,7 +46,8 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         group.managed.routing.as_ref().map_or_else(|| removal(found), |to| setup(group, to, found));
     if let Some(change) = next {
         // A change of the configuration waits for a majority, and blocks commits until then.
-        let has_old_certificate = observation.wanted().any(|(_, it)| it.pod.old_certificate);
+        let has_old_certificate =
+            observation.wanted().any(|(_, replica)| replica.pod.old_certificate);
         let is_early =
             has_old_certificate && matches!(group.managed.routing, Some(RouteTo::Address { .. }));
         if observation.update.in_order_for.is_zero() || is_early {
@@ -54,15 +55,11 @@ fn difference(view: &View<'_>, found: &FoundRouting) -> Option<Difference> {
         }
         let overwritten = overwritten(found, &change).filter(|_| group.managed.routing.is_some());
         let difference = Difference::change(view, view.record.primary(), change);
-        return Some(match overwritten {
-            Some(what) => difference.announced(
-                Reason::SettingChanged,
-                format!(
-                    "{what} is replaced. To set routing by hand, remove spec.readOnlyRouting first"
-                ),
-            ),
-            None => difference,
-        });
+        let Some(what) = overwritten else { return Some(difference) };
+        let message = format!(
+            "{what} is replaced. To set routing by hand, remove spec.readOnlyRouting first"
+        );
+        return Some(difference.announced(Reason::SettingChanged, message));
     }
     if !twin::takes_writes(observation) {
         return Some(Difference::new(Reason::Following, "only the leader twin routes"));
@@ -112,13 +109,13 @@ fn setup(group: &Group, to: &RouteTo, found: &FoundRouting) -> Option<ObjectChan
             }
             RouteTo::Address { host, port } => format!("TCP://{host}:{port}"),
         };
-        if found.urls.get(replica).is_none_or(|it| !it.eq_ignore_ascii_case(&url)) {
+        if found.urls.get(replica).is_none_or(|known| !known.eq_ignore_ascii_case(&url)) {
             return Some(ObjectChange::SetRoutingUrl { replica: replica.clone(), url });
         }
     }
     for replica in replicas() {
         let others: BTreeSet<ReplicaName> =
-            replicas().filter(|it| *it != replica).cloned().collect();
+            replicas().filter(|other| *other != replica).cloned().collect();
         let mut list: RoutingList = vec![others];
         // An address leads to Service -ro, which never selects the primary.
         list.extend((*to == RouteTo::Pods).then(|| [replica.clone()].into()));

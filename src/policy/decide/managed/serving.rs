@@ -18,7 +18,7 @@ pub fn may_run_jobs(observation: &Observation) -> bool {
 
 /// Says how to start the jobs of a group that nothing else will make production.
 pub(super) fn held_jobs(observation: &Observation) -> Option<Difference> {
-    let role = observation.recorded_role().filter(|it| it.name.awaits_order())?;
+    let role = observation.recorded_role().filter(|role| role.name.awaits_order())?;
     let jobs = observation.managed.found(observation.primary_name()?)?.jobs.as_ref()?;
     let is_due = observation.upgrade.is_none() && jobs.values().any(|job| job.is_held);
     is_due.then(|| {

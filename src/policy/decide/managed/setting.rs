@@ -20,7 +20,7 @@ const NOT_COMPARED: [&str; 2] = ["agent xps", "show advanced options"];
 
 pub(super) fn compare(view: &View<'_>) -> Vec<Difference> {
     let Some(wanted) = &view.observation.group.managed.settings else { return vec![] };
-    let all = read(view, |it| &it.settings);
+    let all = read(view, |found| &found.settings);
     let primary = all.iter().find(|(name, _)| *name == view.record.primary());
     let mut differences = Vec::new();
     for (replica, found) in &all {
@@ -41,11 +41,8 @@ fn option(
     value: i64,
 ) -> Option<Difference> {
     let refused = |why: Message| {
-        Some(Difference::on(
-            replica,
-            Reason::ObjectRefused,
-            why.prefixed(format!("spec.serverObjects.settings '{name}' ")),
-        ))
+        let message = why.prefixed(format!("spec.serverObjects.settings '{name}' "));
+        Some(Difference::on(replica, Reason::ObjectRefused, message))
     };
     let Some((key, option)) = found.options.iter().find(|(key, _)| is_named(key, name)) else {
         let closest = found.options.keys().min_by_key(|key| strsim::levenshtein(key, name))?;
@@ -95,7 +92,7 @@ fn others(
     wanted: &BTreeMap<String, i64>,
 ) -> Option<Difference> {
     let options = found.options.iter().filter(|(key, option)| {
-        primary.options.get(*key).is_some_and(|it| it.value != option.value)
+        primary.options.get(*key).is_some_and(|other| other.value != option.value)
             && !NOT_COMPARED.contains(&key.as_str())
             && !wanted.keys().any(|name| is_named(key, name))
     });

@@ -1,4 +1,4 @@
-//! Who is right about logins and jobs. It is not simply the primary, which may have been away.
+//! Decides which version of each login and job is current. The primary may have missed changes.
 //!
 //! For each object the newest entry of any replica counts. A primary changes an entry only after it
 //! has applied it. Only an entry that says so drops an object.
@@ -56,14 +56,14 @@ pub(super) fn synchronize<'a>(
     }
     let mut members = observation.members().filter(|(name, ..)| view.mode_of(name).holds_data());
     let are_all_read = members.all(|(name, ..)| observation.managed.instances.contains_key(name));
-    let on_primary = all.iter().find(|it| it.name == primary);
+    let on_primary = all.iter().find(|replica| replica.name == primary);
     let Some(on_primary) = on_primary.filter(|_| are_all_read) else {
         return vec![];
     };
-    let is_complete =
-        all.len() == observation.replicas.values().filter(|it| it.mode.holds_data()).count();
+    let is_complete = all.len()
+        == observation.replicas.values().filter(|replica| replica.mode.holds_data()).count();
     let mut known = newest(all, is_complete);
-    known.retain(|_, it| !observation.group.managed.excludes(kind, it.item.object.name()));
+    known.retain(|_, entry| !observation.group.managed.excludes(kind, entry.item.object.name()));
     let leaders = match imported::secret(observation) {
         Some(_) => imported::entries(observation, kind, &known),
         None => leaders(observation, kind),
@@ -75,8 +75,9 @@ pub(super) fn synchronize<'a>(
     let mut goals = Vec::new();
     for replica in all {
         let was_primary = replica.name == primary;
-        let may_differ =
-            |key: &str| was_primary && leaders.as_ref().is_none_or(|it| !it.contains_key(key));
+        let may_differ = |key: &str| {
+            was_primary && leaders.as_ref().is_none_or(|entries| !entries.contains_key(key))
+        };
         let pending = pending(observation, replica, &next, may_differ);
         let snapshot = StoredSnapshot {
             serial: replica.stored.serial,
@@ -107,12 +108,10 @@ pub(super) fn synchronize<'a>(
 pub(super) fn awaits_import(view: &View<'_>, kind: ObjectKind) -> Option<Difference> {
     let observation = view.observation;
     let missing = |name: &ReplicaName| {
-        let Some(stored) = observation.managed.found(name).and_then(|it| it.snapshot(kind)) else {
-            return Some(Difference::on(
-                name,
-                Reason::NotRead,
-                format!("its {kind} are not known"),
-            ));
+        let Some(stored) = observation.managed.found(name).and_then(|found| found.snapshot(kind))
+        else {
+            let message = format!("its {kind} are not known");
+            return Some(Difference::on(name, Reason::NotRead, message));
         };
         let is_stored =
             |(key, it): (&String, &Entry)| is_alike(wanted(&stored.entries, key), it.wanted());
@@ -163,7 +162,7 @@ fn newest(all: &[ReplicaItems<'_>], is_complete: bool) -> Entries {
 /// The entries of the twin that this group follows. Empty: there are none to follow.
 fn leaders(observation: &Observation, kind: ObjectKind) -> Result<Entries, Difference> {
     if twin::takes_writes(observation)
-        || twin::record(observation).is_some_and(|it| it.state.leads())
+        || twin::record(observation).is_some_and(|record| record.state.leads())
     {
         return Ok(Entries::new());
     }
@@ -176,7 +175,7 @@ fn leaders(observation: &Observation, kind: ObjectKind) -> Result<Entries, Diffe
     let mut entries = entries.clone().map_err(|error| {
         Difference::new(Reason::ReadFails, format!("reading the leader's {kind} fails: {error}"))
     })?;
-    entries.retain(|_, it| !observation.group.managed.excludes(kind, it.item.object.name()));
+    entries.retain(|_, entry| !observation.group.managed.excludes(kind, entry.item.object.name()));
     Ok(entries)
 }
 
@@ -188,22 +187,23 @@ fn changed(
     leaders: &Entries,
     all: &[ReplicaItems<'_>],
 ) -> Entries {
-    let (epoch, serial) = known.values().map(|it| it.version).max().unwrap_or_default();
+    let (epoch, serial) = known.values().map(|entry| entry.version).max().unwrap_or_default();
     let version = (epoch.max(view.record.epoch), serial.saturating_add(1));
     let mut next = known.clone();
     for (key, entry) in leaders {
         set(&mut next, key, entry.wanted(), version);
     }
     if imported::secret(view.observation).is_some() {
-        let new = next.iter_mut().filter(|(_, it)| it.version == version && !it.is_dropped);
-        new.for_each(|(_, it)| it.is_imported = true);
+        let new =
+            next.iter_mut().filter(|(_, entry)| entry.version == version && !entry.is_dropped);
+        new.for_each(|(_, entry)| entry.is_imported = true);
     }
     let (primary, others): (Vec<_>, Vec<_>) =
-        all.iter().partition(|it| it.name == view.record.primary());
+        all.iter().partition(|replica| replica.name == view.record.primary());
     // The primary stores nothing before it is read again, so its last answer serves the status.
-    let former = others
-        .into_iter()
-        .filter(|it| it.stored.was_primary && view.observation.managed.is_fresh(it.name));
+    let former = others.into_iter().filter(|replica| {
+        replica.stored.was_primary && view.observation.managed.is_fresh(replica.name)
+    });
     for source in primary.into_iter().chain(former) {
         capture(&mut next, source, leaders, version);
     }
@@ -215,8 +215,8 @@ fn changed(
 
 /// Only the jobs that were dropped last keep their definitions.
 fn forget_definitions(entries: &mut Entries) {
-    let mut dropped: Vec<_> = entries.values_mut().filter(|it| it.is_dropped).collect();
-    dropped.sort_by_key(|it| Reverse(it.version));
+    let mut dropped: Vec<_> = entries.values_mut().filter(|entry| entry.is_dropped).collect();
+    dropped.sort_by_key(|entry| Reverse(entry.version));
     let mut room = MAX_DROPPED_DEFINITION_BYTES;
     for entry in dropped {
         match room.checked_sub(entry.item.secret.reveal().len()) {
@@ -275,7 +275,7 @@ fn is_orphan(entries: &Entries, key: &str) -> bool {
 fn has_namesake(entries: &Entries, item: &Item) -> bool {
     let is_login = |item: &&Item| matches!(item.object, ServerObject::Login(..));
     let mut logins = entries.values().filter_map(Entry::wanted).filter(is_login);
-    is_login(&item) && logins.any(|it| is_same(it.object.name(), item.object.name()))
+    is_login(&item) && logins.any(|login| is_same(login.object.name(), item.object.name()))
 }
 
 /// An entry stays pending until the instance matches it. What differs afterwards is set back,
@@ -286,15 +286,13 @@ fn pending(
     next: &Entries,
     may_differ: impl Fn(&str) -> bool,
 ) -> BTreeSet<String> {
-    let of_spec = || {
-        observation
-            .group
-            .logins
-            .iter()
-            .map(|it| &it.name)
-            .filter(|_| twin::takes_writes(observation))
+    let of_spec = || observation.group.logins.iter().map(|login| &login.name);
+    let is_from_secret = |item: &Item| match &item.object {
+        ServerObject::Password(login) => {
+            twin::takes_writes(observation) && has_name(of_spec(), login)
+        }
+        _ => false,
     };
-    let is_from_secret = |item: &Item| matches!(&item.object, ServerObject::Password(login) if has_name(of_spec(), login));
     let pending = next.iter().filter(|(key, entry)| {
         let live = replica.live.get(*key);
         let is_new = replica.stored.pending.contains(*key)
@@ -311,7 +309,7 @@ fn pending(
 fn is_impossible(observation: &Observation, entry: &Entry) -> bool {
     let ServerObject::DefaultDatabase(_, name) = &entry.item.object else { return false };
     may_run_jobs(observation)
-        && observation.primary().is_some_and(|it| !has_database(it.databases.keys(), name))
+        && observation.primary().is_some_and(|facts| !has_database(facts.databases.keys(), name))
 }
 
 /// What storing these entries on a replica undoes or drops.
@@ -331,18 +329,19 @@ fn events(
     let dropped = dropped(replica.stored, next).filter(|_| next.was_primary);
     let dropped = dropped.map(|message| (Reason::ObjectDropped, message));
     let overwritten = overwritten(observation, replica, next);
-    dropped.into_iter().chain(overwritten.map(|it| (Reason::ObjectOverwritten, it))).collect()
+    let overwritten = overwritten.map(|message| (Reason::ObjectOverwritten, message));
+    dropped.into_iter().chain(overwritten).collect()
 }
 
 /// A sentence about the logins, roles and jobs whose drop the primary records.
 fn dropped(before: &StoredSnapshot, next: &StoredSnapshot) -> Option<String> {
-    let gone = next.entries.iter().filter(|(key, it)| {
-        it.is_dropped && !key.contains(PART) && wanted(&before.entries, key).is_some()
+    let gone = next.entries.iter().filter(|(key, entry)| {
+        entry.is_dropped && !key.contains(PART) && wanted(&before.entries, key).is_some()
     });
     Some(format!(
         "dropping {:.700} on every replica, as on the primary or the leader. To keep one, create \
          it again there; master.dbo.quorate_objects has the last definitions of jobs",
-        list(gone.map(|(_, it)| &it.item.object))?
+        list(gone.map(|(_, entry)| &entry.item.object))?
     ))
 }
 
@@ -376,7 +375,8 @@ fn owner(key: &str) -> &str {
     key.split_once(PART).map_or(key, |(owner, _)| owner)
 }
 
-/// A login of the spec can reach a secondary first.
+/// Objects that exist only on this secondary. Logins of the spec are exempt, because they may be
+/// created there before the primary.
 fn only_here(
     observation: &Observation,
     replica: &ReplicaItems<'_>,
@@ -386,7 +386,7 @@ fn only_here(
     let own = replica.live.iter().filter(|(key, item)| {
         let mut of_spec = observation.group.logins.iter();
         let is_of_spec = matches!(item.object, ServerObject::Login(..))
-            && of_spec.any(|it| is_same(it.name.as_str(), item.object.name()));
+            && of_spec.any(|login| is_same(login.name.as_str(), item.object.name()));
         !on_primary.contains_key(*key)
             && !is_of_spec
             && wanted(entries, key).is_none()

@@ -9,7 +9,7 @@ use crate::{
         desired::{self, LoginScope},
         diagnose::{View, list},
         maintain::fence,
-        observation::Facts,
+        observation::{DatabaseUser, Facts},
         role,
     },
     model::{DatabaseName, GroupRole, Login, Message, ReplicaName, backup, group::unwanted_roles},
@@ -56,17 +56,17 @@ pub fn compare(view: &View<'_>) -> Vec<Difference> {
 
 /// The message of the first difference with this reason.
 pub fn first(view: &View<'_>, reason: Reason) -> Option<Message> {
-    compare(view).into_iter().find(|it| it.reason == reason).map(|it| it.message)
+    compare(view).into_iter().find(|found| found.reason == reason).map(|found| found.message)
 }
 
 /// A login that the primary has yet to get with the SID from the Secret of an import.
 pub(super) fn awaits_sid(view: &View<'_>) -> Option<Difference> {
     let facts = view.primary_facts()?;
     let logins = view.observation.group.logins.iter();
-    let absent = logins.filter(|it| !facts.logins.contains_key(&it.name));
+    let absent = logins.filter(|login| !facts.logins.contains_key(&login.name));
     absent
-        .filter(|it| imported::sid(view.observation, &it.name).is_some())
-        .find_map(|it| missing(view, facts, it))
+        .filter(|login| imported::sid(view.observation, &login.name).is_some())
+        .find_map(|login| missing(view, facts, login))
 }
 
 /// The SID on the primary counts. If the primary does not have the login, the SID of the first
@@ -109,7 +109,8 @@ fn users(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differenc
     // mistake it for a late commit.
     let unlike =
         unlike_users(on_primary, login).next().filter(|_| !fence::is_closed(view.observation));
-    let message = match login.databases.keys().find(|it| !on_primary.databases.contains_key(*it)) {
+    let absent = login.databases.keys().find(|name| !on_primary.databases.contains_key(*name));
+    let message = match absent {
         Some(database) => format!(
             "spec.logins lists {database} for login {name}, but the primary has no such database; \
              create it, or remove it from that list"
@@ -147,19 +148,21 @@ fn lacking_access<'a>(
     login: &'a Login,
 ) -> impl Iterator<Item = &'a DatabaseName> {
     unlike_users(on_primary, login).filter(|database| {
-        let users = on_primary.databases.get(*database).and_then(|facts| facts.users.as_ref());
         let roles = login.databases.get(*database).into_iter().flatten();
-        users.and_then(|users| users.get(login.name.as_str())).is_none_or(|user| {
-            let has = |role: &String| user.roles.iter().any(|it| it.eq_ignore_ascii_case(role));
+        user(on_primary, database, login.name.as_str()).is_none_or(|user| {
+            let has = |role: &String| user.roles.iter().any(|held| held.eq_ignore_ascii_case(role));
             !roles.into_iter().all(has)
         })
     })
 }
 
+fn user<'a>(facts: &'a Facts, database: &DatabaseName, name: &str) -> Option<&'a DatabaseUser> {
+    facts.databases.get(database)?.users.as_ref()?.get(name)
+}
+
 /// The owner of a database is its `dbo`, and can have no other user there.
 fn owns(on_primary: &Facts, login: &Login, database: &DatabaseName) -> bool {
-    let users = on_primary.databases.get(database).and_then(|facts| facts.users.as_ref());
-    let dbo = users.and_then(|users| users.get("dbo"));
+    let dbo = user(on_primary, database, "dbo");
     dbo.is_some_and(|dbo| on_primary.logins.get(&login.name) == Some(&dbo.sid))
 }
 
@@ -186,8 +189,7 @@ fn lacking<'a>(view: &'a View<'_>, login: &'a Login) -> impl Iterator<Item = &'a
 /// Sentences about the fixed roles that users of a login lose because the spec does not list them.
 fn taken_roles<'a>(on_primary: &'a Facts, login: &'a Login) -> impl Iterator<Item = String> {
     login.databases.iter().flat_map(move |(database, roles)| {
-        let users = on_primary.databases.get(database).and_then(|facts| facts.users.as_ref());
-        let user = users.and_then(|users| users.get(login.name.as_str()));
+        let user = user(on_primary, database, login.name.as_str());
         let taken = unwanted_roles(roles)
             .filter(move |role| user.is_some_and(|user| user.roles.contains(*role)));
         taken.map(move |role| {
@@ -230,7 +232,7 @@ fn unlike_users<'a>(
     login: &'a Login,
 ) -> impl Iterator<Item = &'a DatabaseName> {
     let all = login.databases.keys();
-    all.filter(move |it| user_state(on_primary, login, it) == Some(UserState::Wrong))
+    all.filter(move |database| user_state(on_primary, login, database) == Some(UserState::Wrong))
 }
 
 /// Databases in which a login needs a user, and whose users have not been read.
@@ -238,8 +240,9 @@ pub fn unread_databases(view: &View<'_>) -> BTreeSet<DatabaseName> {
     let Some(on_primary) = view.primary_facts() else { return BTreeSet::new() };
     let mut unread = BTreeSet::new();
     for login in desired(view.observation) {
-        let is_unread =
-            |it: &&DatabaseName| user_state(on_primary, &login, it) == Some(UserState::NotRead);
+        let is_unread = |database: &&DatabaseName| {
+            user_state(on_primary, &login, database) == Some(UserState::NotRead)
+        };
         unread.extend(login.databases.keys().filter(is_unread).cloned());
     }
     unread
@@ -257,9 +260,6 @@ fn other_sids(view: &View<'_>, primary: &Facts, logins: &[Login]) -> Option<Diff
         }
     }
     let remedy = "run DROP LOGIN there; it is re-created with the primary's SID";
-    let message = Message::with_remedy(
-        format!("login SID differs from the primary: {}", list(found)?),
-        remedy,
-    );
-    Some(Difference::new(Reason::LoginsDiffer, message))
+    let cause = format!("login SID differs from the primary: {}", list(found)?);
+    Some(Difference::new(Reason::LoginsDiffer, Message::with_remedy(cause, remedy)))
 }

@@ -24,7 +24,6 @@ pub struct ClaimFacts {
     /// The bytes of its volume. `None`: it has none yet.
     pub capacity: Option<u64>,
     /// Why the storage provider has not expanded its volume.
-    #[serde(default)]
     pub resize_error: Option<String>,
     /// Its volume is expanded, but not the file system.
     #[serde(default)]

@@ -34,7 +34,6 @@ pub struct FailedChange {
     /// The error, once it has come several times.
     pub lasting: Option<String>,
     /// SQL Server's number for it.
-    #[serde(default)]
     pub number: Option<i32>,
     /// Whether it is time for another attempt.
     pub is_due: bool,
@@ -42,11 +41,11 @@ pub struct FailedChange {
 
 impl ManagedFacts {
     pub fn is_fresh(&self, replica: &ReplicaName) -> bool {
-        self.instances.get(replica).is_some_and(|it| it.is_fresh)
+        self.instances.get(replica).is_some_and(|instance| instance.is_fresh)
     }
 
     pub fn found(&self, replica: &ReplicaName) -> Option<&FoundObjects> {
-        self.instances.get(replica).map(|it| &it.found)
+        self.instances.get(replica).map(|instance| &instance.found)
     }
 
     pub fn keys(&self, replica: &ReplicaName) -> Option<&FoundKeys> {

@@ -33,14 +33,15 @@ pub use version::{OtherVersion, VersionState};
 
 use super::Election;
 use crate::model::{
-    ActiveUpgrade, DatabaseName, Group, GroupName, GroupRole, LoginName, Lsn, ReplicaName, Role,
-    SequenceNumber, Writers,
+    ActiveUpgrade, DatabaseName, FenceState, Group, GroupName, GroupRole, LoginName, Lsn,
+    ReplicaName, Role, SequenceNumber, Writers,
     backup::{JobOutcome, Source, Store},
     backup_spec::{Backup, ImportFrom, JobKind, RestoreFrom},
     cutover::CutoverRecord,
     group_role::RoleRecord,
     hibernation::{Hibernation, HibernationPhase},
     name::is_same,
+    stage_fence::StageState,
     twin::Twin,
     upgrade::FenceFacts,
 };
@@ -383,7 +384,8 @@ pub const MAX_EPOCH_JUMP: u64 = 10_000;
 impl Observation {
     /// Whether this is a stage whose copies come from production's backups, before the switch.
     pub fn is_restored_by_upgrade(&self) -> bool {
-        !self.upgrade_gone && self.upgrade.as_ref().is_some_and(|it| it.restores && !it.switched)
+        !self.upgrade_gone
+            && self.upgrade.as_ref().is_some_and(|upgrade| upgrade.restores && !upgrade.switched)
     }
 
     /// An observation of a group of which nothing is known but its spec.
@@ -455,7 +457,7 @@ impl Observation {
     }
 
     pub fn hibernation_phase(&self) -> Option<HibernationPhase> {
-        self.hibernation.as_ref().map(|it| it.phase)
+        self.hibernation.as_ref().map(|hibernation| hibernation.phase)
     }
 
     /// Whether hibernation waits for the last log backup.
@@ -471,7 +473,7 @@ impl Observation {
 
     /// How this work fails on a replica, or on the group.
     pub fn failure(&self, of: &str, work: Work) -> Option<&Failing> {
-        self.failing.iter().find(|it| it.of == of && it.work.as_ref() == Some(&work))
+        self.failing.iter().find(|failing| failing.of == of && failing.work.as_ref() == Some(&work))
     }
 
     /// Whether the Kubernetes objects of the group are as its spec asks.
@@ -487,11 +489,8 @@ impl Observation {
 
     /// Treats an instance as silent if its epoch cannot be true.
     pub fn reject_implausible_epochs(&mut self) {
-        let Some(newest) =
-            self.record.as_ref().map(|record| record.epoch.saturating_add(MAX_EPOCH_JUMP))
-        else {
-            return;
-        };
+        let Some(record) = &self.record else { return };
+        let newest = record.epoch.saturating_add(MAX_EPOCH_JUMP);
         for replica in self.replicas.values_mut() {
             let claimed =
                 replica.facts().map(|facts| facts.stored.epoch).filter(|epoch| *epoch > newest);
@@ -518,12 +517,8 @@ impl Observation {
 
     /// The `restoreFrom` of one database.
     pub fn source_of(&self, name: &DatabaseName) -> Option<&(Source, Store)> {
-        self.group
-            .backups
-            .sources
-            .iter()
-            .find(|(listed, _)| self.spelled(listed) == name)
-            .map(|(_, source)| source)
+        let mut sources = self.group.backups.sources.iter();
+        sources.find(|(listed, _)| self.spelled(listed) == name).map(|(_, source)| source)
     }
 
     /// `spec.twin`, unless it is that of a clone's original.
@@ -533,7 +528,8 @@ impl Observation {
 
     /// Whether seeding these databases to a replica has to wait for a certificate.
     pub fn awaits_certificate(&self, replica: &ReplicaName, databases: &[&DatabaseName]) -> bool {
-        let holds_data = self.replicas.get(replica).is_some_and(|it| it.mode.holds_data());
+        let holds_data =
+            self.replicas.get(replica).is_some_and(|replica| replica.mode.holds_data());
         if self.group.managed.certificates.is_empty() || !holds_data {
             return false;
         }
@@ -550,12 +546,12 @@ impl Observation {
     /// The cutover that runs, or the one that this object has finished.
     pub fn cutover(&self) -> Option<&CutoverRecord> {
         let cutover = self.record.as_ref()?.cutover.as_deref();
-        cutover.filter(|it| it.opened.is_none() || it.owner == self.group.uid)
+        cutover.filter(|cutover| cutover.opened.is_none() || cutover.owner == self.group.uid)
     }
 
     /// The cutover for which writers are shut out.
     pub fn running_cutover(&self) -> Option<&CutoverRecord> {
-        self.cutover().filter(|it| it.opened.is_none())
+        self.cutover().filter(|cutover| cutover.opened.is_none())
     }
 
     /// Whether a database is in the group, or ever was.
@@ -572,7 +568,9 @@ impl Observation {
     pub fn is_importing(&self) -> bool {
         self.import_from().is_some()
             && self.record.as_ref().is_none_or(|record| record.twin.is_none())
-            && self.cutover().map_or_else(|| self.awaits_import(), |it| it.opened.is_none())
+            && self
+                .cutover()
+                .map_or_else(|| self.awaits_import(), |cutover| cutover.opened.is_none())
     }
 
     /// An import begins only in an empty group. Once it has begun, only a database that it was to
@@ -583,7 +581,7 @@ impl Observation {
         let is_restoring = |name: &DatabaseName| {
             self.answers()
                 .filter_map(|facts| facts.databases.get(name))
-                .any(|it| it.state == "RESTORING")
+                .any(|database| database.state == "RESTORING")
         };
         let has_begun = match self.recorded_role() {
             Some(role) => role.name == GroupRole::Importing,
@@ -656,6 +654,25 @@ impl Observation {
     /// The replicas that the spec asks for, sorted by name.
     pub fn wanted(&self) -> impl Iterator<Item = (&ReplicaName, &Replica)> {
         self.replicas.iter().filter(|(_, replica)| replica.wanted)
+    }
+
+    /// Those of them that hold data.
+    pub fn data_replicas(&self) -> impl Iterator<Item = (&ReplicaName, &Replica)> {
+        self.wanted().filter(|(_, replica)| replica.mode.holds_data())
+    }
+
+    pub fn claim(&self, name: &str) -> Option<&ClaimFacts> {
+        self.claims.as_ref()?.get(name)
+    }
+
+    /// The state of the fence that the group's upgrade asks for.
+    pub fn fence_state(&self) -> Option<FenceState> {
+        Some(self.upgrade.as_ref()?.fence.as_ref()?.state)
+    }
+
+    /// The same for the fence of a stage.
+    pub fn stage_state(&self) -> Option<StageState> {
+        Some(self.upgrade.as_ref()?.stage_fence.as_ref()?.state)
     }
 
     pub fn primary_name(&self) -> Option<&ReplicaName> {

@@ -95,6 +95,9 @@ pub struct Pod {
 }
 
 impl Pod {
+    /// A part of error 948.
+    pub const NEWER_FILES: &str = "cannot be opened because it is version";
+
     /// Whether it has the settings of the spec, and not those that all pods had before.
     pub fn is_updated(&self) -> bool {
         self.exists && !self.outdated && !self.former
@@ -186,7 +189,6 @@ pub struct UpdateFacts {
     pub refusal: Option<String>,
     /// Why a pod could not start with the TLS or admin Secret that the spec names, and the remedy.
     /// `None`: both are usable.
-    #[serde(default)]
     pub unusable_secrets: Option<Message>,
 }
 
@@ -195,9 +197,4 @@ impl UpdateFacts {
     pub fn current_failure(&self) -> Option<&FailedPod> {
         self.failed.as_ref().filter(|failed| failed.is_current)
     }
-}
-
-impl Pod {
-    /// A part of error 948.
-    pub const NEWER_FILES: &str = "cannot be opened because it is version";
 }

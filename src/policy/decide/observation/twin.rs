@@ -51,6 +51,13 @@ pub struct TwinFacts {
     pub upgrades: ProgressByName,
 }
 
+impl TwinFacts {
+    /// The twin's heartbeat as it was read last, however long ago.
+    pub fn last_heartbeat(&self) -> Option<&Heartbeat> {
+        self.reading.as_ref()?.heartbeat.as_ref()
+    }
+}
+
 /// The card that a user has given.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum Given {

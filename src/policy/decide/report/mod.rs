@@ -139,23 +139,13 @@ fn updated(update: Option<&UpdateProgress>, plan: &Plan) -> Condition {
         Some(update) => (plan.reason, format!("{} pods are up to date", update.updated)),
         None => (Reason::Healthy, "every pod is up to date".into()),
     };
-    Condition {
-        kind: ConditionType::Updated,
-        status: update.is_none().into(),
-        reason,
-        message: message.into(),
-    }
+    Condition::with_status(ConditionType::Updated, Some(update.is_none()), reason, message)
 }
 
 fn volumes_intact(observation: &Observation, problem: Option<&(Reason, Message)>) -> Condition {
     let kind = ConditionType::VolumesIntact;
     if observation.claims.is_none() {
-        return Condition {
-            kind,
-            status: None,
-            reason: Reason::NotWatched,
-            message: volumes::unread(),
-        };
+        return Condition::with_status(kind, None, Reason::NotWatched, volumes::unread());
     }
     let well = || (Reason::Healthy, "no PVC is being deleted, missing or left over".into());
     Condition::new(kind, Reason::Healthy, problem.cloned().unwrap_or_else(well))
@@ -195,7 +185,7 @@ fn conditions(
         .or(fails)
         .or_else(|| readiness::awaited(view).filter(|_| is_well))
         .unwrap_or_else(|| (plan.reason, plan.message.clone()));
-    let stalled = [plan.reason, reason].iter().any(|it| it.severity() == Severity::Stalled);
+    let stalled = [plan.reason, reason].iter().any(|reason| reason.severity() == Severity::Stalled);
     let complete = reason.is_idle()
         || reason == Reason::Hibernated
         || reason == Reason::Paused && !view.observation.postponed;
@@ -217,12 +207,13 @@ fn conditions(
     if diagnosis.outage {
         available.message.clone_from(&why);
     }
+    let of_primary = available.message.cause();
     let message = match why.is_empty() {
-        true if desired::awaits_upgrade(view.observation) => format!(
-            "{}; the group has no databases until a RollingUpgrade copies them here; to begin with empty ones, apply it without spec.stageOf",
-            available.message.cause()
-        ).into(),
-        true => format!("{}; {}", available.message.cause(), in_sync.message.cause()).into(),
+        true if desired::awaits_upgrade(view.observation) => Message::from(format!(
+            "{of_primary}; the group has no databases until a RollingUpgrade copies them here; to \
+             begin with empty ones, apply it without spec.stageOf"
+        )),
+        true => format!("{of_primary}; {}", in_sync.message.cause()).into(),
         false => why.clone(),
     };
     let ready =
@@ -237,31 +228,23 @@ fn conditions(
     }
     let mut conditions = vec![ready];
     conditions.extend(details);
-    conditions.extend(
-        spread::of(view.observation)
-            .map(|it| Condition::new(ConditionType::Spread, Reason::Spread, it)),
-    );
-    conditions.extend(
-        (plan.reason.severity() == Severity::Blocked)
-            .then(|| because(ConditionType::FailoverBlocked)),
-    );
+    let spread = spread::of(view.observation);
+    conditions
+        .extend(spread.map(|found| Condition::new(ConditionType::Spread, Reason::Spread, found)));
+    let is_blocked = plan.reason.severity() == Severity::Blocked;
+    conditions.extend(is_blocked.then(|| because(ConditionType::FailoverBlocked)));
     conditions.extend((!complete && !stalled).then(|| because(ConditionType::Reconciling)));
     conditions.extend(stalled.then(|| because(ConditionType::Stalled)));
-    let differing = spec_login::first(view, Reason::LoginsDiffer)
-        .map(|message| (Reason::LoginsDiffer, message));
-    conditions.extend(
-        differing.map(|it| Condition::new(ConditionType::LoginsDiffer, Reason::LoginsDiffer, it)),
-    );
+    if let Some(message) = spec_login::first(view, Reason::LoginsDiffer) {
+        let kind = ConditionType::LoginsDiffer;
+        conditions.push(Condition::with_status(kind, Some(true), Reason::LoginsDiffer, message));
+    }
     (conditions, diagnosis::complete(view, diagnosis, reason))
 }
 
 fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
-    let condition = |status, reason, message: Message| Condition {
-        kind: ConditionType::Available,
-        status,
-        reason,
-        message,
-    };
+    let kind = ConditionType::Available;
+    let condition = |status, reason, message| Condition { kind, status, reason, message };
     if view.observation.hibernation.is_some() {
         return condition(Some(false), plan.reason, plan.message.clone());
     }
@@ -272,11 +255,10 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(None, plan.reason, plan.message.clone());
     }
     let Some(own) = view.serving().filter(|_| routed) else {
-        let (reason, message) = routing::not_routed(view).map_or_else(
-            || (Reason::NoPrimary, plan.message.clone()),
-            |why| (Reason::NotRouted, why),
-        );
-        return condition(Some(false), reason, message);
+        return match routing::not_routed(view) {
+            Some(why) => condition(Some(false), Reason::NotRouted, why),
+            None => condition(Some(false), Reason::NoPrimary, plan.message.clone()),
+        };
     };
     if let Some((holds, reason, message)) = twin::available(view) {
         return condition(holds.into(), reason, message);
@@ -285,11 +267,8 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(Some(false), Reason::ReadOnly, message.into());
     }
     if restore::is_new(view.observation) {
-        return condition(
-            Some(false),
-            Reason::Restoring,
-            "the databases are not restored yet".into(),
-        );
+        let message = "the databases are not restored yet";
+        return condition(Some(false), Reason::Restoring, message.into());
     }
     if let Some(message) = databases::not_online(view) {
         return condition(Some(false), Reason::NotOnline, message);
@@ -327,7 +306,7 @@ fn below_commit_quorum(view: &View<'_>) -> Option<Message> {
     let own = view.primary()?;
     let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());
     let there = secondaries
-        .filter(|(name, it)| it.mode == Mode::Synchronous && own.synchronized(name))
+        .filter(|(name, member)| member.mode == Mode::Synchronous && own.synchronized(name))
         .count() as u32;
     (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
         let quorum = own.commit_quorum;
@@ -397,10 +376,8 @@ fn failover_ready(view: &View<'_>) -> (Reason, Message) {
         return (Reason::Paused, "spec.paused is true".into());
     }
     if view.is_manual() {
-        return (
-            Reason::ManualFailoverOnly,
-            "spec.failover.mode requires a manual failover".into(),
-        );
+        let message = "spec.failover.mode requires a manual failover";
+        return (Reason::ManualFailoverOnly, message.into());
     }
     let survivors = &view.connected_to_primary() & &view.voting();
     if !view.quorum().is_met_by(survivors.clone()) {
@@ -415,10 +392,8 @@ fn failover_ready(view: &View<'_>) -> (Reason, Message) {
     let recorded =
         view.synchronized_secondaries().any(|name| view.record.last().followers.contains(name));
     if !recorded {
-        return (
-            Reason::NotSynchronized,
-            "no synchronous secondary has every database synchronized".into(),
-        );
+        let message = "no synchronous secondary has every database synchronized";
+        return (Reason::NotSynchronized, message.into());
     }
     if view.observation.since_unplanned.is_some_and(|since| since < group.failover.minimum_interval)
     {
@@ -441,10 +416,8 @@ fn commit_quorum_met(view: &View<'_>, synchronized: u32) -> (Reason, Message) {
         return (Reason::Refused, message);
     }
     if in_force != wanted {
-        return (
-            Reason::WaitingForReplica,
-            format!("commit quorum is {in_force}, desired {wanted}").into(),
-        );
+        let message = format!("commit quorum is {in_force}, desired {wanted}");
+        return (Reason::WaitingForReplica, message.into());
     }
     let reason = if synchronized >= in_force { Reason::Healthy } else { Reason::Lost };
     (reason, format!("{synchronized} synchronized secondaries, commit quorum {in_force}").into())

@@ -14,10 +14,11 @@ use std::collections::BTreeSet;
 const MAX_DIFFERENCES_PER_MESSAGE: usize = 3;
 const MAX_DIFFERENCES_PER_REPLICA: usize = 10;
 
-/// What needs a person comes first, and what is not known comes last.
+/// The condition for these differences. Reasons that need a user rank first, unknown states last.
 pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reason, Message) {
-    let reasons = all.iter().map(|it| it.reason).filter(|reason| !reason.has(Effect::Advisory));
-    let worst = reasons.min_by_key(|it| (it.severity() == Severity::Note, it.has(Effect::Unknown)));
+    let reasons = reasons(all).filter(|reason| !reason.has(Effect::Advisory));
+    let worst = reasons
+        .min_by_key(|reason| (reason.severity() == Severity::Note, reason.has(Effect::Unknown)));
     if let Some(reason) = worst {
         return ((!reason.has(Effect::Unknown)).then_some(false), reason, message(all, reason));
     }
@@ -31,25 +32,29 @@ pub fn condition(kind: ConditionType, all: &[Difference]) -> (Option<bool>, Reas
     (Some(true), reason, message.into())
 }
 
+fn reasons(all: &[Difference]) -> impl Iterator<Item = Reason> {
+    all.iter().map(|difference| difference.reason)
+}
+
 fn message(all: &[Difference], reason: Reason) -> Message {
-    let sentences: BTreeSet<_> =
-        all.iter().filter(|it| it.reason == reason).map(Difference::in_words).collect();
+    let own = all.iter().filter(|difference| difference.reason == reason);
+    let sentences: BTreeSet<_> = own.map(Difference::in_words).collect();
     let more = sentences.len().saturating_sub(MAX_DIFFERENCES_PER_MESSAGE);
     let rest = (more > 0).then(|| format!("{more} more").into());
     sentences.into_iter().take(MAX_DIFFERENCES_PER_MESSAGE).chain(rest).collect()
 }
 
 pub fn warnings(all: &[Difference]) -> impl Iterator<Item = (Reason, Message)> {
-    let reasons: BTreeSet<_> =
-        all.iter().map(|it| it.reason).filter(|it| it.severity() != Severity::Note).collect();
+    let reasons =
+        BTreeSet::from_iter(reasons(all).filter(|reason| reason.severity() != Severity::Note));
     reasons.into_iter().map(|reason| (reason, message(all, reason)))
 }
 
 pub fn behind(replica: &ReplicaName, all: &[Difference]) -> Vec<String> {
-    let own = all.iter().filter(|it| {
-        it.replica.as_ref() == Some(replica)
-            && !it.reason.has(Effect::Advisory)
-            && it.reason != Reason::NotRead
+    let own = all.iter().filter(|difference| {
+        difference.replica.as_ref() == Some(replica)
+            && !difference.reason.has(Effect::Advisory)
+            && difference.reason != Reason::NotRead
     });
-    own.take(MAX_DIFFERENCES_PER_REPLICA).map(|it| it.message.to_string()).collect()
+    own.take(MAX_DIFFERENCES_PER_REPLICA).map(|difference| difference.message.to_string()).collect()
 }

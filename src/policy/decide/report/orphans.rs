@@ -5,7 +5,7 @@ use crate::{
     model::{Message, name::bracket},
 };
 
-/// So many are named.
+/// The most orphaned users that one message names.
 const MAX_NAMED_USERS: usize = 5;
 
 /// A sentence that names them, with the statement that mends the first one.
@@ -26,9 +26,9 @@ pub fn in_words(users: &[OrphanedUser]) -> Option<Message> {
         (None, Some(login)) => give(&login),
         (None, None) => format!("{}; {}", create("[name]"), give("[name]")),
     };
-    let named = users.iter().take(MAX_NAMED_USERS).map(|it| match &it.name {
-        Some(name) => format!("user {name} in {}", it.database),
-        None => format!("the original owner of {}", it.database),
+    let named = users.iter().take(MAX_NAMED_USERS).map(|user| match &user.name {
+        Some(name) => format!("user {name} in {}", user.database),
+        None => format!("the original owner of {}", user.database),
     });
     let more =
         (users.len() > MAX_NAMED_USERS).then(|| format!("{} more", users.len() - MAX_NAMED_USERS));

@@ -31,7 +31,7 @@ pub fn awaited(view: &View<'_>) -> Option<(Reason, Message)> {
         .map(|databases| unread(format!("the users of {databases} have")))
         .or_else(|| secrets.map(|names| unread(format!("connection Secret {names} has"))))
         .or_else(|| observation.claims.is_none().then(|| unread("the PVCs have".into())))
-        .or_else(|| password.map(|it| missing(format!("the password of {it} is being set"))))
+        .or_else(|| password.map(|login| missing(format!("the password of {login} is being set"))))
         .or_else(|| {
             let names = list(&upkeep.outdated_secrets)?;
             Some(missing(format!("connection Secret {names} is being written")))

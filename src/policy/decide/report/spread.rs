@@ -31,12 +31,9 @@ pub fn of(observation: &Observation) -> Option<(Reason, Message)> {
                       time, waiting for each to reseed and synchronize";
         let cause = format!("all {pods} pods are in zone {zone}: a single point of failure");
         (Reason::SharedZone, Message::with_remedy(cause, remedy))
-    } else if zones.is_empty() {
-        (Reason::Spread, format!("{pods} pods on {} nodes", nodes.len()).into())
     } else {
-        (
-            Reason::Spread,
-            format!("{pods} pods on {} nodes in {} zones", nodes.len(), zones.len()).into(),
-        )
+        let in_zones =
+            if zones.is_empty() { String::new() } else { format!(" in {} zones", zones.len()) };
+        (Reason::Spread, format!("{pods} pods on {} nodes{in_zones}", nodes.len()).into())
     })
 }

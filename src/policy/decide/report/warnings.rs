@@ -67,12 +67,8 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, Message)> {
             if group.pods.has_agent() { agent_needs_short_name(&cause) } else { cause.into() };
         warn(Reason::LongName, Some(message));
     }
-    if group
-        .pods
-        .by_mode
-        .iter()
-        .any(|(mode, settings)| mode.holds_data() && !asks_for_cpu(&settings.resources))
-    {
+    let mut modes = group.pods.by_mode.iter();
+    if modes.any(|(mode, settings)| mode.holds_data() && !asks_for_cpu(&settings.resources)) {
         let message = "replicas have no CPU request and may be starved on a busy node; set \
                        spec.resources.requests.cpu and an equal limits.cpu";
         warn(Reason::NoCpuRequest, Some(message.into()));
@@ -124,17 +120,14 @@ fn mixed_versions(view: &View<'_>) -> Option<Message> {
     let versions: BTreeMap<_, _> = updated
         .filter_map(|(name, replica)| Some((&replica.facts()?.server.version, name)))
         .collect();
-    let older = versions.first_key_value()?;
-    let newer = versions.last_key_value()?;
-    (older != newer).then(|| {
-        Message::with_remedy(
-            format!(
-                "{} runs SQL Server {}, and {} runs {}: the tag of {} has moved",
-                older.1, older.0, newer.1, newer.0, view.observation.group.pods.image
-            ),
-            "pin the newer digest in spec.image (tag@sha256:..), which restarts the pods",
-        )
-    })
+    let (older, behind) = versions.first_key_value()?;
+    let (newer, ahead) = versions.last_key_value()?;
+    let image = &view.observation.group.pods.image;
+    let cause = format!(
+        "{behind} runs SQL Server {older}, and {ahead} runs {newer}: the tag of {image} has moved"
+    );
+    let remedy = "pin the newer digest in spec.image (tag@sha256:..), which restarts the pods";
+    (older != newer).then(|| Message::with_remedy(cause, remedy))
 }
 
 /// Microsoft supports different versions in a group only while an update goes on (SQL Server docs,
@@ -176,15 +169,11 @@ fn certificate_ends(view: &View<'_>) -> Option<Message> {
         true => "let its pod restart, see status.update",
         false => "renew it in the spec.tls.secretName Secret",
     };
-    (ends - view.observation.at / 1_000 < CERTIFICATE_WARNING_SECONDS).then(|| {
-        Message::with_remedy(
-            format!(
-                "the certificate of {name} is valid until {}, after which connections fail",
-                utc(ends)
-            ),
-            remedy,
-        )
-    })
+    let expires_soon = ends - view.observation.at / 1_000 < CERTIFICATE_WARNING_SECONDS;
+    let ends = utc(ends);
+    let cause =
+        format!("the certificate of {name} is valid until {ends}, after which connections fail");
+    expires_soon.then(|| Message::with_remedy(cause, remedy))
 }
 
 /// A sentence about logins that the spec no longer lists.
@@ -213,12 +202,8 @@ fn script_users(view: &View<'_>) -> Option<Message> {
 }
 
 fn delayed_durability(view: &View<'_>) -> Option<Message> {
-    let delayed = view
-        .observation
-        .primary()?
-        .databases
-        .iter()
-        .filter(|(_, it)| it.in_group && it.delays_durability);
+    let databases = view.observation.primary()?.databases.iter();
+    let delayed = databases.filter(|(_, facts)| facts.in_group && facts.delays_durability);
     Some(Message::with_remedy(
         format!(
             "with delayed durability, {} can acknowledge commits that no replica has, and a \
@@ -229,7 +214,7 @@ fn delayed_durability(view: &View<'_>) -> Option<Message> {
     ))
 }
 
-/// It names no exact figure, which would change the status all the time.
+/// Free space is rounded to 1, 5 or 10 %, so that the status does not keep changing.
 fn nearly_full(view: &View<'_>) -> Option<Message> {
     let (replica, volume) = view.observation.fullest_volume.as_ref()?;
     let percent =
@@ -244,13 +229,10 @@ fn nearly_full(view: &View<'_>) -> Option<Message> {
 }
 
 fn untrimmed(view: &View<'_>) -> Option<Message> {
-    Some(Message::with_remedy(
-        format!(
-            "old backup history cannot be deleted from msdb on {}",
-            view.observation.backups.untrimmed.as_ref()?
-        ),
-        "correct that, or run sp_delete_backuphistory there regularly",
-    ))
+    let replica = view.observation.backups.untrimmed.as_ref()?;
+    let cause = format!("old backup history cannot be deleted from msdb on {replica}");
+    let remedy = "correct that, or run sp_delete_backuphistory there regularly";
+    Some(Message::with_remedy(cause, remedy))
 }
 
 fn odd_passwords(view: &View<'_>) -> Option<Message> {

@@ -113,9 +113,6 @@ pub fn unknown_keys(configuration: &Configuration) -> Option<String> {
 
 fn with_nearest(key: &str) -> String {
     let lower = format!("{key:.100}").to_ascii_lowercase();
-    let nearest = SETTINGS
-        .iter()
-        .map(|(known, _)| *known)
-        .min_by_key(|known| strsim::osa_distance(known, &lower));
+    let nearest = known_keys().min_by_key(|known| strsim::osa_distance(known, &lower));
     format!("{key} (did you mean {}?)", nearest.unwrap_or_default())
 }

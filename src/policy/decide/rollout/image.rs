@@ -47,17 +47,13 @@ pub fn unproven(view: &View<'_>, old: &[ReplicaName]) -> Option<(Reason, Message
 
 /// Checks on nodes that have not tried the image yet, or where that failed long ago.
 fn checks(view: &View<'_>, nodes: &BTreeMap<String, &ReplicaName>) -> Vec<Step> {
-    let is_due = |node: &String| {
-        matches!(
-            view.observation.update.image.get(node),
-            None | Some(ImageCheck::Fails { over: true, .. })
-        )
-    };
-    nodes
-        .iter()
-        .filter(|(node, _)| is_due(node))
-        .map(|(_, name)| Step::CheckImage((*name).clone()))
-        .collect()
+    let due = nodes.iter().filter(|(node, _)| is_due(view.observation.update.image.get(*node)));
+    due.map(|(_, name)| Step::CheckImage((*name).clone())).collect()
+}
+
+/// Whether a check has not been made yet, or has failed and may be repeated.
+pub fn is_due(last: Option<&ImageCheck>) -> bool {
+    matches!(last, None | Some(ImageCheck::Fails { over: true, .. }))
 }
 
 /// The version of SQL Server in the image of the spec, as a replica or a node reports it. `None`:

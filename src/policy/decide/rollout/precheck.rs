@@ -44,9 +44,7 @@ fn placement(view: &View<'_>, former: &Pods) -> Option<(Reason, Message, Vec<Ste
         .filter(|(mode, now)| former.by_mode.get(mode).is_some_and(|before| may_move(before, now)));
     let modes: Vec<_> = changed.map(|(mode, _)| *mode).collect();
     let answer = |mode: &Mode| view.observation.update.placement.get(mode);
-    let due = modes
-        .iter()
-        .filter(|mode| matches!(answer(mode), None | Some(ImageCheck::Fails { over: true, .. })));
+    let due = modes.iter().filter(|mode| image::is_due(answer(mode)));
     let steps = due.copied().map(Step::CheckPlacement).collect();
     let (reason, message) = modes.iter().find_map(|mode| {
         let what = format!(
@@ -58,10 +56,8 @@ fn placement(view: &View<'_>, former: &Pods) -> Option<(Reason, Message, Vec<Ste
             Some(ImageCheck::Fails { why, .. }) => {
                 let remedy = "correct pod or resources in the spec, or add what is missing (an \
                               autoscaler may); to proceed anyway, set spec.update.mode to Manual";
-                Some((
-                    Reason::UpdateBlocked,
-                    Message::with_remedy(format!("no pod can start with {what}: {why}"), remedy),
-                ))
+                let cause = format!("no pod can start with {what}: {why}");
+                Some((Reason::UpdateBlocked, Message::with_remedy(cause, remedy)))
             }
             Some(ImageCheck::Runs(why)) if !why.is_empty() => {
                 Some((Reason::Updating, format!("testing {what} first ({why})").into()))

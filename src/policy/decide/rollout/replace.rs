@@ -141,11 +141,8 @@ fn fails_with_abandoned(observation: &Observation, name: &ReplicaName, replica: 
     }
     // A pod that has served may be silent only to the operator, so the primary has to miss it, too.
     let is_missed = |view: View<'_>| {
-        name != view.record.primary()
-            && view
-                .serving()
-                .and_then(|own| own.members.get(name))
-                .is_some_and(|member| !member.connected)
+        let member = view.serving().and_then(|own| own.members.get(name));
+        name != view.record.primary() && member.is_some_and(|member| !member.connected)
     };
     let is_silent = silent_for(replica) >= FIRST_ANSWER_TIMEOUT
         && !replica.is_in_upgrade()

@@ -19,13 +19,8 @@ use std::collections::BTreeMap;
 
 /// The answer of [`gets_former`] for each mode of the group.
 pub fn by_mode(observation: &Observation) -> BTreeMap<Mode, bool> {
-    observation
-        .group
-        .pods
-        .by_mode
-        .keys()
-        .map(|mode| (*mode, gets_former(observation, *mode)))
-        .collect()
+    let modes = observation.group.pods.by_mode.keys();
+    modes.map(|mode| (*mode, gets_former(observation, *mode))).collect()
 }
 
 /// Whether a pod of this mode that is created now gets the former settings. Until a pod of the mode
@@ -53,10 +48,8 @@ pub fn gets_former(observation: &Observation, mode: Mode) -> bool {
     if replicas().any(|(_, replica)| !replica.pod.exists) {
         return had_former.unwrap_or(true);
     }
-    if observation
-        .wanted()
-        .any(|(_, replica)| is_on_trial(observation, replica) && !replica.pod.deleting)
-    {
+    let mut present = observation.wanted().filter(|(_, replica)| !replica.pod.deleting);
+    if present.any(|(_, replica)| is_on_trial(observation, replica)) {
         return true;
     }
     // People choose the first pod themselves.
@@ -139,7 +132,8 @@ fn is_converted(observation: &Observation) -> bool {
     let Some((view, former)) = View::of(observation).zip(observation.update.former.as_ref()) else {
         return false;
     };
-    image::running_version(&view, &former.image).is_some_and(|it| image::is_beyond_spec(&view, it))
+    image::running_version(&view, &former.image)
+        .is_some_and(|version| image::is_beyond_spec(&view, version))
 }
 
 /// The image of a primary with a newer major version than the spec. New pods need that image.
@@ -154,7 +148,7 @@ pub fn image_beyond_spec(observation: &Observation) -> Option<&String> {
 /// not ready, so that no drain evicts the primary.
 pub fn would_convert(view: &View<'_>, name: &ReplicaName) -> bool {
     let is_beyond =
-        |name| view.facts(name).map(|it| image::is_beyond_spec(view, &it.server.version));
+        |name| view.facts(name).map(|facts| image::is_beyond_spec(view, &facts.server.version));
     view.mode_of(name) == Mode::Synchronous
         && is_beyond(name) == Some(true)
         && is_beyond(view.record.primary()) == Some(false)
@@ -172,10 +166,8 @@ pub fn is_released(observation: &Observation) -> bool {
 /// The settings whose admin Secret new pods name. Another one restarts no pod, so it is used as
 /// soon as it can be: the former one may be gone.
 pub fn with_admin_secret(observation: &Observation) -> &Pods {
-    let former = observation
-        .update
-        .former
-        .as_deref()
-        .filter(|_| observation.update.unusable_secrets.is_some());
-    former.unwrap_or(&observation.group.pods)
+    match &observation.update.former {
+        Some(former) if observation.update.unusable_secrets.is_some() => former,
+        _ => &observation.group.pods,
+    }
 }

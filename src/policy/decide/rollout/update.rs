@@ -80,19 +80,15 @@ pub fn progress(view: &View<'_>, plan: &Plan) -> Option<UpdateProgress> {
         let behind = is_behind(view, &failed.name);
         if failed.is_current { outdated || behind } else { outdated && behind }
     });
-    let waits = || format!("waiting for condition Ready ({})", plan.reason).into();
-    let message =
-        Some(plan.message.clone()).filter(|message| !message.is_empty()).unwrap_or_else(waits);
+    let message = match plan.message.is_empty() {
+        true => format!("waiting for condition Ready ({})", plan.reason),
+        false => plan.message.to_string(),
+    };
     let failed = known.or(failed);
     let to = image::version(view).map(Into::into);
-    let is_up_to_date = |(_, it): &(_, &Replica)| it.pod.exists && !it.pod.outdated;
-    Some(UpdateProgress {
-        to,
-        updated: format!("{}/{all}", view.observation.wanted().filter(is_up_to_date).count()),
-        pods,
-        message: message.to_string(),
-        failed,
-    })
+    let is_up_to_date = |(_, replica): &(_, &Replica)| replica.pod.exists && !replica.pod.outdated;
+    let updated = format!("{}/{all}", view.observation.wanted().filter(is_up_to_date).count());
+    Some(UpdateProgress { to, updated, pods, message, failed })
 }
 
 /// What may be left for a person after a new version of SQL Server (SQL Server docs, "Upgrade
@@ -226,10 +222,8 @@ fn by_hand(
         return waits(Reason::UpdateBlocked, why);
     }
     if !is_released(view.observation) {
-        return waits(
-            Reason::AwaitingRestart,
-            format!("{RELEASE}; then this message says which pod to delete").into(),
-        );
+        let why = format!("{RELEASE}; then this message says which pod to delete");
+        return waits(Reason::AwaitingRestart, why.into());
     }
     let how =
         format!("next: {}, then wait until this message names another pod", delete(view, next));
@@ -271,13 +265,10 @@ fn restarts(old: &[ReplicaName]) -> String {
 /// What happens while a person restarts this pod.
 fn meanwhile(view: &View<'_>, next: &ReplicaName) -> String {
     if next != view.record.primary() {
-        let waits = blocks_writes(view, next);
-        return if waits {
-            "writes are blocked until it is back"
-        } else {
-            "the group stays available"
-        }
-        .into();
+        return match blocks_writes(view, next) {
+            true => "writes are blocked until it is back".into(),
+            false => "the group stays available".into(),
+        };
     }
     // One of the secondaries becomes the primary.
     let left = (view.synchronized_secondaries().count() as u32).saturating_sub(1);
@@ -331,11 +322,12 @@ fn cannot_go_back(view: &View<'_>, next: &ReplicaName) -> Option<Message> {
             "{next} runs SQL Server {own}, and {wanted} cannot open its system databases{}",
             meanwhile.unwrap_or_default()
         ),
-        format!(
-            "return to the newer image, or {} its databases are reseeded",
-            start_from_scratch(next)
-        ),
+        keep_newer_image(next),
     ))
+}
+
+fn keep_newer_image(pod: &ReplicaName) -> String {
+    format!("return to the newer image, or {} its databases are reseeded", start_from_scratch(pod))
 }
 
 fn start_from_scratch(pod: &ReplicaName) -> String {
@@ -374,7 +366,7 @@ fn hand_over(
     let converts = conversion(view);
     let Some(target) = switchover::successor(view) else {
         let mut synchronized = view.synchronized_secondaries();
-        if let Some(damaged) = synchronized.find(|it| pages::is_damaged(view.observation, it)) {
+        if let Some(damaged) = synchronized.find(|name| pages::is_damaged(view.observation, name)) {
             let why = format!("{primary} is primary, and {damaged} has damaged pages");
             let how =
                 format!("kubectl quorate rebuild {} {damaged} -n {}", group.name, group.namespace);
@@ -383,10 +375,8 @@ fn hand_over(
         let why = format!("{primary} is primary, and no synchronized secondary can take over");
         let how = "add a synchronous replica, or accept downtime";
         let converts = converts.map_or_else(String::new, |converts| format!("; {converts}"));
-        return waits(
-            Reason::AwaitingRestart,
-            Message::with_remedy(why, format!("{how}: {}{converts}", delete(view, primary))),
-        );
+        let remedy = format!("{how}: {}{converts}", delete(view, primary));
+        return waits(Reason::AwaitingRestart, Message::with_remedy(why, remedy));
     };
     let cause = &view.record.cause;
     let came_back = cause.planned && cause.from.as_ref() == Some(primary);
@@ -401,10 +391,8 @@ fn hand_over(
     };
     if let Some(why) = asks {
         let how = format!("apply a Planned Failover; {primary} then restarts");
-        return waits(
-            Reason::AwaitingFailover,
-            Message::with_remedy(format!("{primary} is primary; {why}"), how),
-        );
+        let cause = format!("{primary} is primary; {why}");
+        return waits(Reason::AwaitingFailover, Message::with_remedy(cause, how));
     }
     let backup = view.facts(primary).and_then(|facts| facts.server.backup_for);
     let first = if came_back && view.observation.update.in_order_for < SWITCHOVER_RETRY_DELAY {
@@ -414,17 +402,15 @@ fn hand_over(
         ))
     } else {
         let read = view.observation.progress.of(ServerActivity::Backup, primary);
-        let stalled_for = read.map(|it| it.stalled_for).min().unwrap_or_default();
+        let stalled_for = read.map(|work| work.stalled_for).min().unwrap_or_default();
         backup
             .filter(|_| stalled_for < BACKUP_STALL_TIMEOUT)
             .map(|_| "its full backup has finished".into())
     };
+    let now = "to switch over now, apply a Planned Failover";
     if let Some(first) = first {
-        let now = "to switch over now, apply a Planned Failover";
-        return waits(
-            Reason::PodsOutdated,
-            format!("{primary} switches over when {first}; {now}").into(),
-        );
+        let why = format!("{primary} switches over when {first}; {now}");
+        return waits(Reason::PodsOutdated, why.into());
     }
     if let Some(lacking) = managed::lacking(view, target) {
         let reason = if lacking.reason.severity() == Severity::Note {
@@ -432,11 +418,8 @@ fn hand_over(
         } else {
             Reason::UpdateBlocked
         };
-        let now = "to switch over now, apply a Planned Failover";
-        return waits(
-            reason,
-            lacking.in_words().prefixed("the switchover waits for ").with_advice(now),
-        );
+        let why = lacking.in_words().prefixed("the switchover waits for ");
+        return waits(reason, why.with_advice(now));
     }
     if let Some(delay) = pause::before_switchover(view, target) {
         let now = "To switch over now, apply a Planned Failover with spec.immediate";
@@ -518,11 +501,8 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
             _ if databases::is_too_old(view, name) => {
                 "set spec.image to the primary's image".into()
             }
-            _ if view.replica(name).is_some_and(|it| it.pod.has_newer_files) => {
-                format!(
-                    "return to the newer image, or {} its databases are reseeded",
-                    start_from_scratch(name)
-                )
+            _ if view.replica(name).is_some_and(|replica| replica.pod.has_newer_files) => {
+                keep_newer_image(name)
             }
             true if newer_major(view).is_some() => {
                 format!(
@@ -539,10 +519,8 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
             .iter()
             .map(|pod| format!("{} {} with the new settings", pod.name, pod.why))
             .collect();
-        let message = Message::with_remedy(
-            format!("{}; healthy pods are not restarted", all.join("; ")),
-            remedy,
-        );
+        let cause = format!("{}; healthy pods are not restarted", all.join("; "));
+        let message = Message::with_remedy(cause, remedy);
         return Some(Finding::Instead(Reason::UpdateStopped, message));
     }
     if view.observation.update.failed.is_some() {

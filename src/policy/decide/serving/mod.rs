@@ -97,13 +97,7 @@ fn of_update(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
 /// Condition `Imported`. `None`: the spec asks for no import.
 pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, Message)> {
     let view = observation.running_cutover().and_then(|_| View::of(observation));
-    backup::imported(
-        observation,
-        view.as_ref()
-            .and_then(managed::awaited_by_import)
-            .map(|it| it.to_string())
-            .map(Message::from),
-    )
+    backup::imported(observation, view.as_ref().and_then(managed::awaited_by_import))
 }
 
 /// Copies that are missing or not synchronized are what a cutover is about. Other problems are
@@ -111,7 +105,8 @@ pub fn imported(observation: &super::Observation) -> Option<(backup::Reason, Mes
 fn of_cutover(view: &View<'_>, reason: Reason) -> Addition {
     let Some((own, step)) = cutover::state(view.observation) else { return Addition::default() };
     let step = managed::awaited_by_import(view).unwrap_or_default().and(step);
-    let is_joining = view.observation.running_cutover().is_some_and(|it| !it.unjoined.is_empty());
+    let is_joining =
+        view.observation.running_cutover().is_some_and(|cutover| !cutover.unjoined.is_empty());
     Addition::finding(match reason {
         Reason::Healthy | Reason::LoginMissing => Finding::Instead(own, step),
         Reason::NotSynchronizing | Reason::DatabaseRemoved if is_joining => {

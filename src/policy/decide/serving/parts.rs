@@ -150,14 +150,15 @@ fn new_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
 fn logins(view: &View<'_>, _: &mut Election) -> PartPlan {
     let differences = spec_login::compare(view);
     let first = |reason| {
-        let found = differences.iter().find(|it| it.reason == reason)?;
+        let found = differences.iter().find(|difference| difference.reason == reason)?;
         Some((reason, found.message.clone()))
     };
     // They wait for the databases of a restore.
     let missing =
         first(Reason::LoginMissing).filter(|_| restore::state(view.observation).is_none());
     let waits = missing.or_else(|| first(Reason::LoginsDiffer));
-    PartPlan::work(differences.into_iter().flat_map(|it| it.steps)).waits(Concern::Logins, waits)
+    PartPlan::work(differences.into_iter().flat_map(|difference| difference.steps))
+        .waits(Concern::Logins, waits)
 }
 
 fn existing_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
@@ -178,15 +179,12 @@ fn services(view: &View<'_>, _: &mut Election) -> PartPlan {
     let gave_up =
         |name: &&ReplicaName| view.member(name).is_some_and(|group| group.role != Role::Primary);
     let former = view.observation.staying.iter().filter(gave_up);
-    PartPlan::work(
-        housekeeping::labels(view)
-            .into_iter()
-            .chain(housekeeping::gates(view, |name| template::would_convert(view, name))),
-    )
-    .wave(Wave::Route, in_chain)
-    .retries(in_lane)
-    .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
-    .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
+    let gates = housekeeping::gates(view, |name| template::would_convert(view, name));
+    PartPlan::work(housekeeping::labels(view).into_iter().chain(gates))
+        .wave(Wave::Route, in_chain)
+        .retries(in_lane)
+        .retries(former.filter_map(|name| fence::end_sessions(view.observation, name)))
+        .waits_as(Concern::Address, Reason::NoAddress, routing::without_address(view))
 }
 
 fn twin_link(view: &View<'_>, _: &mut Election) -> PartPlan {

@@ -42,17 +42,13 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
     } else if !view.is_following(name) {
         Some((Reason::Rejoining, not_following(view, name).into()))
     } else if let Some(upgrade) = view.lent_to(name) {
-        Some((
-            Reason::Lent,
-            format!("{name} is detached for rehearsal by RollingUpgrade {upgrade}").into(),
-        ))
+        let message = format!("{name} is detached for rehearsal by RollingUpgrade {upgrade}");
+        Some((Reason::Lent, message.into()))
     } else if let Some(database) = databases::copied_to(view, name).next() {
         Some((Reason::Seeding, format!("{database} is being seeded to {name}").into()))
     } else if let Some(database) = recovering_copy(view, name) {
-        Some((
-            Reason::NotSynchronizing,
-            format!("{name} waits for the recovery of {database}").into(),
-        ))
+        let message = format!("{name} waits for the recovery of {database}");
+        Some((Reason::NotSynchronizing, message.into()))
     } else if let Some(database) = reverting_copy(view, name) {
         let message = format!(
             "{name} undoes changes of {database} that the primary does not have. Let that end; \
@@ -68,10 +64,9 @@ fn problem_of(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Option<
 }
 
 fn reverting_copy<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a DatabaseName> {
-    let mut copies = view.member(name)?.databases.iter();
-    copies
-        .find(|(_, copy)| copy.local.as_deref() == Some("REVERTING"))
-        .map(|(database, _)| database)
+    let copies = view.member(name)?.databases.iter();
+    let mut reverting = copies.filter(|(_, copy)| copy.local.as_deref() == Some("REVERTING"));
+    reverting.next().map(|(database, _)| database)
 }
 
 /// A database that recovers on this replica, or on the primary.

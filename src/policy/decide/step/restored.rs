@@ -61,14 +61,14 @@ pub enum OnRefusal {
 impl OnRefusal {
     pub fn is_refused(self, failing: &Failing) -> bool {
         let is = |numbers: &[i32]| failing.number.is_some_and(|number| numbers.contains(&number));
-        is(&CANNOT_JOIN)
-            || match self {
-                Self::Seed => {
-                    failing.number.is_some()
-                        && !is(&NOT_YET)
-                        && failing.lasting >= Duration::from_mins(2)
-                }
-                Self::Fail => is(&[NEEDS_BACKUP]) || failing.lasting >= Duration::from_secs(30),
+        let is_lasting = match self {
+            Self::Seed => {
+                failing.number.is_some()
+                    && !is(&NOT_YET)
+                    && failing.lasting >= Duration::from_mins(2)
             }
+            Self::Fail => is(&[NEEDS_BACKUP]) || failing.lasting >= Duration::from_secs(30),
+        };
+        is(&CANNOT_JOIN) || is_lasting
     }
 }

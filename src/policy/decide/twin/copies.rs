@@ -73,6 +73,12 @@ pub fn restoring_unjoined(instance: &OwnInstance) -> impl Iterator<Item = &Datab
         .map(|(name, _)| name)
 }
 
+/// The databases on an instance that are in an availability group.
+pub fn joined(instance: &OwnInstance) -> impl Iterator<Item = &DatabaseName> {
+    let all = instance.facts.databases.iter();
+    all.filter(|(_, database)| database.group.is_some()).map(|(name, _)| name)
+}
+
 /// The copies that a follower's instance has to drop before the follower joins a new distributed
 /// AG: on the primary the databases in the group, and on any instance their RESTORING leftovers.
 pub fn to_drop<'a>(
@@ -100,15 +106,8 @@ pub fn to_drop<'a>(
         leader.commits.contains_key(name)
             || may_discard && observation.known_databases.contains(name)
     };
-    let joined = instance
-        .facts
-        .databases
-        .iter()
-        .filter(|(_, database)| is_primary && database.group.is_some());
-    joined
-        .map(|(name, _)| name)
-        .chain(restoring_unjoined(instance).filter(|name| is_copy(name) && !is_kept(name)))
-        .collect()
+    let leftovers = restoring_unjoined(instance).filter(|name| is_copy(name) && !is_kept(name));
+    joined(instance).filter(|_| is_primary).chain(leftovers).collect()
 }
 
 /// Whether a follower is ready for new copies: its primary has no distributed AG with the twin and
@@ -117,7 +116,7 @@ fn is_clear(pair: &Pair<'_>, leader: &Heartbeat) -> bool {
     let mut instances = pair.observation.twin.instances.values();
     pair.links().next().is_none()
         && !pair.has_databases()
-        && instances.all(|it| to_drop(pair, leader, it).is_empty())
+        && instances.all(|instance| to_drop(pair, leader, instance).is_empty())
 }
 
 /// The databases that a follower's restore Job has to restore from the leader's backups.
@@ -191,19 +190,19 @@ pub fn joining<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
 fn blocks_seeding<'a>(pair: &Pair<'a>) -> Vec<&'a DatabaseName> {
     let (Some(own), Some((link, _))) = (pair.own(), pair.link()) else { return vec![] };
     let is_refused = |name: &&DatabaseName| {
-        let mut seedings = own.facts.seedings.iter().filter(|it| it.group.as_ref() == Some(link));
-        let last = seedings.rfind(|it| it.database.as_ref().is_none_or(|of| of == *name));
-        last.is_some_and(|it| it.found_copy)
+        let mut seedings =
+            own.facts.seedings.iter().filter(|seeding| seeding.group.as_ref() == Some(link));
+        let last = seedings.rfind(|seeding| seeding.database.as_ref().is_none_or(|of| of == *name));
+        last.is_some_and(|seeding| seeding.found_copy)
     };
     restoring_unjoined(own).filter(|name| is_of_leader(pair, name)).filter(is_refused).collect()
 }
 
 fn is_of_leader(pair: &Pair<'_>, name: &DatabaseName) -> bool {
-    let heartbeat =
-        pair.observation.twin.reading.as_ref().and_then(|reading| reading.heartbeat.as_ref());
-    heartbeat.map_or(pair.observation.known_databases.contains(name), |heartbeat| {
-        heartbeat.commits.contains_key(name)
-    })
+    match pair.observation.twin.last_heartbeat() {
+        Some(heartbeat) => heartbeat.commits.contains_key(name),
+        None => pair.observation.known_databases.contains(name),
+    }
 }
 
 /// The leader's databases that exist on the follower's primary in `state`, such as RESTORING, but
@@ -214,7 +213,7 @@ pub fn not_joined<'a>(pair: &Pair<'a>, state: &str) -> Vec<&'a DatabaseName> {
         is_of_leader(pair, name)
             || from_backups(pair.observation) && pair.observation.backups.reports.contains_key(name)
     };
-    all.filter(|(name, it)| it.group.is_none() && it.state == state && is_wanted(name))
+    all.filter(|(name, copy)| copy.group.is_none() && copy.state == state && is_wanted(name))
         .map(|(name, _)| name)
         .collect()
 }
@@ -231,11 +230,11 @@ pub fn waiting(observation: &Observation) -> Option<String> {
     let copies = own.facts.databases.values().filter_map(|database| database.own.as_ref());
     let reverting: Vec<_> = copies
         .filter(|copy| copy.state == "REVERTING")
-        .map(|it| (it.hardened, it.redo_queue))
+        .map(|copy| (copy.hardened, copy.redo_queue))
         .collect();
     let undo = observation.progress.running.iter();
-    let undo = undo.filter(|it| it.subject.activity == ServerActivity::Reverting);
-    let undo: Vec<_> = undo.map(|it| it.remaining_bytes).collect();
+    let undo = undo.filter(|work| work.subject.activity == ServerActivity::Reverting);
+    let undo: Vec<_> = undo.map(|work| work.remaining_bytes).collect();
     let outside = blocks_seeding(&pair);
     (!reverting.is_empty() || !outside.is_empty())
         .then(|| format!("{} {reverting:?} {undo:?} {outside:?}", pair.record.link))
@@ -244,11 +243,7 @@ pub fn waiting(observation: &Observation) -> Option<String> {
 /// The status message for a follower whose database copies have made no progress for
 /// [`COPY_JOIN_WINDOW`].
 pub fn stuck_message(pair: &Pair<'_>) -> Option<String> {
-    let since = pair
-        .observation
-        .twin
-        .waiting_since
-        .filter(|since| pair.observation.since(*since) >= COPY_JOIN_WINDOW)?;
+    let since = waiting_since(pair, COPY_JOIN_WINDOW)?;
     let what = match blocks_seeding(pair).first() {
         Some(name) => {
             format!(
@@ -267,8 +262,10 @@ pub fn stuck_message(pair: &Pair<'_>) -> Option<String> {
 /// Whether a follower's database copies have made no progress for so long that they should be
 /// re-created, together with the distributed AG.
 pub fn is_stuck(pair: &Pair<'_>) -> bool {
-    pair.observation
-        .twin
-        .waiting_since
-        .is_some_and(|since| pair.observation.since(since) >= STUCK_COPY_TIMEOUT)
+    waiting_since(pair, STUCK_COPY_TIMEOUT).is_some()
+}
+
+/// Since when the copies have made no progress, if that is at least `time` ago.
+fn waiting_since(pair: &Pair<'_>, time: Duration) -> Option<i64> {
+    pair.observation.twin.waiting_since.filter(|since| pair.observation.since(*since) >= time)
 }

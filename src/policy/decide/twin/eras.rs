@@ -49,12 +49,8 @@ pub fn stored<'a>(view: &View<'a>) -> Option<&'a TwinRecord> {
         let agreeing = voters.iter().filter(|name| of(name) == Some(*record)).count();
         of(view.record.primary()) == Some(*record) || agreeing * 2 > voters.len()
     };
-    voters
-        .iter()
-        .filter_map(of)
-        .filter(|record| record.serial > serial)
-        .filter(counts)
-        .max_by_key(|it| it.serial)
+    let newer = voters.iter().filter_map(of).filter(|record| record.serial > serial);
+    newer.filter(counts).max_by_key(|record| record.serial)
 }
 
 /// The initial twin record, which says whether this group leads. It is created at the first contact
@@ -154,7 +150,8 @@ fn has_hardened(pair: &Pair<'_>, name: &DatabaseName, commit: &Commit) -> bool {
     let Some(own) = pair.fresh_primary() else { return false };
     let is_same_log = pair.twin_record().is_some_and(|theirs| theirs.link == pair.record.link)
         && has_twins_fork(pair, name);
-    let hardened = own.facts.copy(name).filter(|copy| !copy.suspended).and_then(|it| it.hardened);
+    let hardened =
+        own.facts.copy(name).filter(|copy| !copy.suspended).and_then(|copy| copy.hardened);
     let is_known = commit.lsn != Lsn::default();
     is_same_log && is_known && hardened.is_some_and(|hardened| hardened > commit.lsn)
 }
@@ -330,12 +327,8 @@ fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
     let (theirs, heartbeat) = pair
         .twin_heartbeat()
         .filter(|(theirs, _)| theirs.state.takes_writes() && theirs.era == pair.record.era)?;
-    let proven = heartbeat
-        .positions
-        .iter()
-        .filter(|it| pair.databases().any(|name| *name == it.database))
-        .cloned()
-        .collect();
+    let is_own = |name: &DatabaseName| pair.databases().any(|own| own == name);
+    let proven = heartbeat.positions.iter().filter(|position| is_own(&position.database));
     let may_discard = pair.record.discards() && !awaits_backup(pair);
     let loses_nothing =
         pair.record.change.is_some() && lag::only_here(pair).is_some_and(|names| names.is_empty());
@@ -347,10 +340,10 @@ fn superseded(pair: &Pair<'_>) -> Option<TwinRecord> {
         .record
         .change
         .clone()
-        .map(|it| LeaderChange { discards: it.discards || has_own_commits, ..it });
+        .map(|change| LeaderChange { discards: change.discards || has_own_commits, ..change });
     (pair.is_quiesced() && is_safe).then(|| TwinRecord {
         link: theirs.link,
-        proven,
+        proven: proven.cloned().collect(),
         change,
         ..pair.to(TwinState::SteppingDown)
     })

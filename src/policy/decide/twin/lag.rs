@@ -17,20 +17,13 @@ const COMMIT_TIME_MARGIN_MS: u64 = 4;
 /// The last commit of a database at the leader and at the follower.
 fn last_commits<'a>(pair: &Pair<'a>, name: &DatabaseName) -> Option<(&'a Commit, &'a Commit)> {
     let own = pair.own()?;
-    let reported = pair
-        .observation
-        .twin
-        .reading
-        .as_ref()
-        .and_then(|reading| reading.heartbeat.as_ref()?.commits.get(name));
+    let reported = pair.observation.twin.last_heartbeat().and_then(|last| last.commits.get(name));
     let here = own.commits.get(name)?;
-    match pair.leads() {
-        true => Some((
-            here,
-            own.arrived.get(name).into_iter().chain(reported).max_by_key(|commit| commit.lsn)?,
-        )),
-        false => Some((reported?, here)),
+    if !pair.leads() {
+        return Some((reported?, here));
     }
+    let known = own.arrived.get(name).into_iter().chain(reported);
+    Some((here, known.max_by_key(|commit| commit.lsn)?))
 }
 
 /// For each database, the last time at which the follower was known to have every commit of the
@@ -45,7 +38,7 @@ pub fn in_sync_at(observation: &Observation, asked_at: i64) -> BTreeMap<Database
     let now = if pair.leads() {
         Some(asked_at)
     } else {
-        observation.twin.reading.as_ref().map(|it| it.written_at)
+        observation.twin.reading.as_ref().map(|reading| reading.written_at)
     };
     let at = |name| match last_commits(&pair, name) {
         Some((leader, follower)) if follower.lsn >= leader.lsn => now,
@@ -106,7 +99,7 @@ pub fn evidence(pair: &Pair<'_>) -> Vec<String> {
     let reported = facts
         .reading
         .as_ref()
-        .and_then(|it| Some((utc(it.written_at), &it.heartbeat.as_ref()?.commits)));
+        .and_then(|reading| Some((utc(reading.written_at), &reading.heartbeat.as_ref()?.commits)));
     let time = |commit: &Commit| utc(commit.at / 1_000 - own.zone_ahead);
     for (name, here) in &own.commits {
         let there = match reported.as_ref().and_then(|(at, commits)| Some((at, commits.get(name)?)))
@@ -166,19 +159,12 @@ pub fn only_here<'a>(pair: &Pair<'a>) -> Option<Vec<&'a DatabaseName>> {
     let ends_with = |name: &DatabaseName, commit: &Commit| {
         // Diverged logs can have different commits at the same LSN, so the commit times are
         // compared too.
-        let at = own
-            .facts
-            .logs
-            .get(name)
-            .filter(|log| log.since == commit.lsn)
-            .and_then(|log| log.since_at);
+        let log = own.facts.logs.get(name).filter(|log| log.since == commit.lsn);
+        let at = log.and_then(|log| log.since_at);
         let has_it = at.is_some_and(|at| at.abs_diff(commit.at) <= COMMIT_TIME_MARGIN_MS);
         own.commits.get(name) == Some(commit)
             || has_it && own.facts.writes_since(name, commit.lsn) == Writes::None
     };
-    Some(
-        pair.databases()
-            .filter(|name| !taken.get(*name).is_some_and(|commit| ends_with(name, commit)))
-            .collect(),
-    )
+    let is_taken = |name: &DatabaseName| taken.get(name).is_some_and(|last| ends_with(name, last));
+    Some(pair.databases().filter(|name| !is_taken(name)).collect())
 }

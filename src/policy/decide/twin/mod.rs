@@ -51,11 +51,11 @@ use std::ops::ControlFlow::{self, Break, Continue};
 /// After a forced change of leader, marks all databases of the spec as known. A database that had
 /// not been seeded yet is then reported as missing, and is not created empty.
 pub fn remember_missing(observation: &mut Observation) {
-    let is_forced = |it: &TwinRecord| {
-        it.state.takes_writes() && it.change.as_ref().is_some_and(|change| change.forced)
+    let is_forced = |record: &TwinRecord| {
+        record.state.takes_writes() && record.change.as_ref().is_some_and(|change| change.forced)
     };
-    if record(observation).is_some_and(|it| {
-        is_forced(it) && observation.since(it.since / 1_000) < eras::HANDOVER_TIMEOUT
+    if record(observation).is_some_and(|record| {
+        is_forced(record) && observation.since(record.since / 1_000) < eras::HANDOVER_TIMEOUT
     }) {
         let sources = &observation.group.backups.sources;
         let names = observation.group.managed().filter(|name| !sources.contains_key(*name));
@@ -102,7 +102,7 @@ fn is_leader_changing(observation: &Observation) -> bool {
     let is_given = pair.is_following() && !pair.has_lasted(eras::HANDOVER_TIMEOUT);
     let theirs = pair
         .twin_heartbeat()
-        .is_some_and(|(it, _)| it.state.is_changing() || is_given && !it.state.leads());
+        .is_some_and(|(theirs, _)| theirs.state.is_changing() || is_given && !theirs.state.leads());
     pair.record.state.is_changing() || theirs
 }
 
@@ -110,7 +110,7 @@ fn is_leader_changing(observation: &Observation) -> bool {
 pub fn has_urgent_upgrade(observation: &Observation) -> bool {
     let heard = upgrades(observation).into_iter().flat_map(ProgressByName::values);
     Pair::observed(observation).is_some()
-        && observation.twin.upgrades.values().chain(heard).any(|it| it.is_urgent())
+        && observation.twin.upgrades.values().chain(heard).any(|progress| progress.is_urgent())
 }
 
 /// The progress of the `RollingUpgrade`s in the twin's cluster, by name, from the twin's latest
@@ -131,8 +131,8 @@ pub fn is_linked(observation: &Observation) -> Option<bool> {
 pub fn blocks_promotion(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let election = view.record;
-    let record = record(observation).filter(|it| {
-        matches!(it.state, TwinState::Leading | TwinState::Offering | TwinState::Fencing)
+    let record = record(observation).filter(|record| {
+        matches!(record.state, TwinState::Leading | TwinState::Offering | TwinState::Fencing)
     })?;
     let opened = if election.is_settled() { None } else { election.times.opened };
     let opened = opened.map(|opened| observation.at.saturating_sub(opened));
@@ -233,8 +233,9 @@ fn event(view: &View<'_>, next: &TwinRecord) -> Option<String> {
     match (before.state, next.state) {
         (TwinState::TakingOver, TwinState::Leading) => {
             let forced = next.change.as_ref().filter(|change| change.forced);
-            let lost = forced
-                .map_or("nothing was lost".into(), |it| format!("forced; evidence: {}", it.note));
+            let lost = forced.map_or("nothing was lost".into(), |change| {
+                format!("forced; evidence: {}", change.note)
+            });
             Some(format!("{own} leads in era {}; {lost}", next.era))
         }
         (before, state) => (before.leads() && !state.leads())

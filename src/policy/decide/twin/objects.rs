@@ -38,7 +38,7 @@ pub fn leader(observation: &Observation) -> Option<(&Reading, &Heartbeat)> {
 pub(super) fn snapshots(pair: &Pair<'_>) -> BTreeMap<String, Option<String>> {
     let version = |kind| {
         let versions: Vec<_> =
-            entries(pair, kind)?.iter().map(|(key, it)| (key, it.version)).collect();
+            entries(pair, kind)?.iter().map(|(key, entry)| (key, entry.version)).collect();
         Some(hash(&format!("{versions:?}")))
     };
     if !role::permissions(pair.observation).records_objects {
@@ -54,12 +54,12 @@ fn entries<'a>(pair: &Pair<'a>, kind: ObjectKind) -> Option<&'a Entries> {
 
 pub(super) fn stored_snapshots(pair: &Pair<'_>) -> BTreeMap<String, String> {
     let spec = &pair.observation.group.managed;
-    let offered = leader(pair.observation).into_iter().flat_map(|(it, _)| &it.snapshots);
+    let offered = leader(pair.observation).into_iter().flat_map(|(reading, _)| &reading.snapshots);
     let stored = offered.filter_map(|(&kind, (version, theirs))| {
         let own = entries(pair, kind)?;
-        let has_all = theirs.as_ref().ok()?.iter().all(|(key, it)| {
-            spec.excludes(kind, it.item.object.name())
-                || own.get(key).and_then(Entry::wanted) == it.wanted()
+        let has_all = theirs.as_ref().ok()?.iter().all(|(key, entry)| {
+            spec.excludes(kind, entry.item.object.name())
+                || own.get(key).and_then(Entry::wanted) == entry.wanted()
         });
         has_all.then(|| (kind.to_string(), version.clone()))
     });
@@ -70,11 +70,12 @@ pub(super) fn stored_snapshots(pair: &Pair<'_>) -> BTreeMap<String, String> {
 /// new leader, the follower would undo that change.
 pub(super) fn awaits_last_changes(pair: &Pair<'_>, follower: &Heartbeat) -> bool {
     let own = pair.observation.managed.instances.get(pair.primary());
-    let is_settled = own.is_some_and(|it| it.is_settled);
+    let is_settled = own.is_some_and(|instance| instance.is_settled);
     let mut shared =
         snapshots(pair).into_iter().filter(|(kind, _)| follower.snapshots.contains_key(kind));
     let is_behind = shared.any(|(kind, version)| {
-        !is_settled || version.is_none_or(|it| follower.stored_snapshots.get(&kind) != Some(&it))
+        !is_settled
+            || version.is_none_or(|version| follower.stored_snapshots.get(&kind) != Some(&version))
     });
     is_behind && !pair.has_lasted(OBJECT_SYNC_TIMEOUT)
 }
@@ -100,12 +101,14 @@ pub(super) fn awaits_certificates(pair: &Pair<'_>) -> bool {
         .map(|(name, ..)| name)
         .filter(|name| pair.view.mode_of(name).holds_data());
     has_any && !facts.is_fresh(pair.primary())
-        || members.any(|name| needed(observation).any(|it| !facts.has_key(name, it)))
+        || members
+            .any(|name| needed(observation).any(|thumbprint| !facts.has_key(name, thumbprint)))
 }
 
 pub(super) fn missing_certificate(pair: &Pair<'_>) -> Option<Message> {
     let keys = pair.observation.managed.keys(pair.primary())?;
-    let thumbprint = needed(pair.observation).find(|it| !keys.has_private_key(it))?;
+    let thumbprint =
+        needed(pair.observation).find(|thumbprint| !keys.has_private_key(thumbprint))?;
     Some(Message::with_remedy(
         format!(
             "the databases of {} need certificate {thumbprint:.40}, which {} lacks",

@@ -55,8 +55,10 @@ pub fn takes_writes(observation: &Observation) -> bool {
 fn is_successor(observation: &Observation) -> bool {
     let theirs = observation.twin.reading.as_ref().and_then(|reading| reading.row.record.as_ref());
     observation.twin_spec().is_some_and(|spec| spec.first_leader == observation.group.name)
-        && theirs.is_some_and(|it| {
-            it.twin == observation.group.name && it.state.leads() && it.state != TwinState::Alone
+        && theirs.is_some_and(|theirs| {
+            theirs.twin == observation.group.name
+                && theirs.state.leads()
+                && theirs.state != TwinState::Alone
         })
 }
 
@@ -92,11 +94,8 @@ pub fn card(observation: &Observation) -> Option<Card> {
 /// The state and heartbeat that the twin publishes in `master.dbo.quorate_twin`, if the last query
 /// of that table succeeded and is recent.
 pub fn reading(observation: &Observation) -> Option<&Reading> {
-    observation
-        .twin
-        .reading
-        .as_ref()
-        .filter(|reading| observation.twin.silence.is_none() && reading.age <= MAX_READING_AGE)
+    let reading = observation.twin.reading.as_ref()?;
+    (observation.twin.silence.is_none() && reading.age <= MAX_READING_AGE).then_some(reading)
 }
 
 /// Why the two groups cannot be twins.
@@ -167,11 +166,8 @@ pub struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     pub fn of(view: &View<'a>) -> Option<Self> {
-        Some(Self {
-            view: *view,
-            observation: view.observation,
-            record: view.record.twin.as_deref()?,
-        })
+        let record = view.record.twin.as_deref()?;
+        Some(Self { view: *view, observation: view.observation, record })
     }
 
     pub fn observed(observation: &'a Observation) -> Option<Self> {
@@ -202,11 +198,8 @@ impl<'a> Pair<'a> {
     /// This group's primary, if no election is running and the primary serves.
     pub fn own(&self) -> Option<&'a OwnInstance> {
         let serves = self.view.record.is_settled() && self.view.primary_serves();
-        self.observation
-            .twin
-            .instances
-            .get(self.view.record.primary())
-            .filter(|own| serves && own.facts.leads())
+        let own = self.observation.twin.instances.get(self.primary())?;
+        (serves && own.facts.leads()).then_some(own)
     }
 
     /// Like [`Self::own`], but only if the primary was probed in this reconcile, after the last
@@ -328,14 +321,12 @@ impl<'a> Pair<'a> {
     /// The name of the upgrade that has switched this group's users to a new version, or is about
     /// to.
     pub fn superseded_by(&self) -> Option<String> {
-        let claim = self
-            .observation
-            .upgrade
-            .as_ref()
-            .filter(|upgrade| upgrade.slot == Slot::Production && upgrade.switched);
-        claim
-            .map(|upgrade| upgrade.name.clone())
-            .or_else(|| Some(superseded(self.own()?).next()?.1))
+        match &self.observation.upgrade {
+            Some(upgrade) if upgrade.slot == Slot::Production && upgrade.switched => {
+                Some(upgrade.name.clone())
+            }
+            _ => Some(superseded(self.own()?).next()?.1),
+        }
     }
 
     /// Whether this group is a stage whose databases an upgrade is dropping for another attempt.

@@ -83,7 +83,7 @@ pub fn report(observation: &Observation) -> Option<TwinReport> {
 
 fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Message) {
     if let Some(why) = pair::refused(observation) {
-        return (Reason::Refused, why.to_string().into());
+        return (Reason::Refused, why);
     }
     let Some(pair) = pair.filter(|pair| pair.has_twin()) else { return unpaired(observation) };
     let own = &observation.group.name;
@@ -96,10 +96,8 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Messa
     if record.state.is_changing() && why_kept(pair).is_none()
         || pair.twin_heartbeat().is_some_and(|(theirs, _)| theirs.state.is_changing())
     {
-        return (
-            Reason::ChangingLeader,
-            format!("leadership is moving between {own} and {twin}").into(),
-        );
+        let message = format!("leadership is moving between {own} and {twin}");
+        return (Reason::ChangingLeader, message.into());
     }
     if pair.own().is_none() {
         return (Reason::NoPrimary, format!("{own} has no reachable primary").into());
@@ -152,33 +150,28 @@ fn unpaired(observation: &Observation) -> (Reason, Message) {
     let own = &observation.group.name;
     let secret = observation.twin_spec().map(|spec| spec.card.as_str()).unwrap_or_default();
     let remedy = "run kubectl quorate card for the other group and apply the output here";
-    match (&facts.given, twin::card(observation)) {
-        (Given::Wrong(why), None) => (Reason::AwaitingCard, Message::with_remedy(why, remedy)),
-        (_, None) => (
-            Reason::AwaitingCard,
-            Message::with_remedy(format!("Secret {secret} does not exist"), remedy),
-        ),
-        _ if facts.own.is_none() => (
-            Reason::AwaitingCard,
-            Message::with_remedy(
-                format!("{own} has no card of its own yet"),
-                format!(
-                    "if this persists, check why Service {own}-twin has no address, or set \
-                     spec.twin.address"
-                ),
-            ),
-        ),
-        (_, Some(card)) => match (unread(observation), &observation.upgrade) {
-            (Some(why), _) => (Reason::TwinUnread, why),
-            (None, Some(upgrade)) => (
-                Reason::Linking,
-                format!("waiting for RollingUpgrade {} to release the group", upgrade.name).into(),
-            ),
-            (None, None) => {
-                (Reason::Linking, format!("waiting for {} to contact {own}", card.name).into())
-            }
-        },
+    let awaits_card =
+        |cause: &str, remedy: &str| (Reason::AwaitingCard, Message::with_remedy(cause, remedy));
+    let card = match (&facts.given, twin::card(observation)) {
+        (Given::Wrong(why), None) => return awaits_card(why, remedy),
+        (_, None) => return awaits_card(&format!("Secret {secret} does not exist"), remedy),
+        (_, Some(card)) => card,
+    };
+    if facts.own.is_none() {
+        let remedy = format!(
+            "if this persists, check why Service {own}-twin has no address, or set \
+             spec.twin.address"
+        );
+        return awaits_card(&format!("{own} has no card of its own yet"), &remedy);
     }
+    let message = match (unread(observation), &observation.upgrade) {
+        (Some(why), _) => return (Reason::TwinUnread, why),
+        (None, Some(upgrade)) => {
+            format!("waiting for RollingUpgrade {} to release the group", upgrade.name)
+        }
+        (None, None) => format!("waiting for {} to contact {own}", card.name),
+    };
+    (Reason::Linking, message.into())
 }
 
 /// A message that says why the operator cannot query the twin's state, and how to fix that. `None`:
@@ -231,14 +224,11 @@ fn unconnected(pair: &Pair<'_>) -> (Reason, Message) {
         .twin_is(TwinState::Following)
         .is_some_and(|heartbeat| heartbeat.link != Some(record.link));
     if record.state.leads() && pair.link().is_some() && has_not_joined {
-        return (
-            Reason::Linking,
-            format!(
-                "waiting for {twin} to join the distributed AG; if this persists, see its \
-                 condition Ready"
-            )
-            .into(),
+        let message = format!(
+            "waiting for {twin} to join the distributed AG; if this persists, see its condition \
+             Ready"
         );
+        return (Reason::Linking, message.into());
     }
     if record.freed_log && record.state.leads() && pair.link().is_none() {
         let message = format!(
@@ -308,10 +298,8 @@ fn connected(pair: &Pair<'_>) -> (Reason, Message) {
     for name in names {
         match copy(name) {
             Some(copy) if copy.suspended => {
-                return (
-                    Reason::Suspended,
-                    format!("data movement of {name} to {follower} is suspended").into(),
-                );
+                let message = format!("data movement of {name} to {follower} is suspended");
+                return (Reason::Suspended, message.into());
             }
             Some(copy) if copy.follows() => {}
             _ => {
@@ -328,37 +316,24 @@ fn connected(pair: &Pair<'_>) -> (Reason, Message) {
     if let Some((name, _)) =
         lag::seconds(pair).into_iter().find(|(_, lag)| *lag > LAG_WARNING_THRESHOLD)
     {
-        return (
-            Reason::TwinLags,
-            format!("{name} on {follower} is more than {LAG_WARNING_THRESHOLD} s behind {leader}")
-                .into(),
-        );
+        let message =
+            format!("{name} on {follower} is more than {LAG_WARNING_THRESHOLD} s behind {leader}");
+        return (Reason::TwinLags, message.into());
     }
     let wants =
         pair.observation.twin_spec().is_some_and(|spec| spec.commit == CommitMode::Required);
     if wants && pair.leads() && !pair.record.required {
-        return match eras::can_require(pair) {
-            true => (
-                Reason::Linking,
-                format!("commit Required applies once {follower} is synchronized").into(),
-            ),
-            false => (
-                Reason::Refused,
-                Message::with_remedy(
-                    "commit Required needs SQL Server 2022 or later",
-                    "change spec.twin.commit",
-                ),
-            ),
-        };
-    }
-    match unread(pair.observation) {
-        Some(why) => {
-            (Reason::TwinUnread, why.prefixed(format!("{follower} follows {leader}, but ")))
+        if !eras::can_require(pair) {
+            let cause = "commit Required needs SQL Server 2022 or later";
+            return (Reason::Refused, Message::with_remedy(cause, "change spec.twin.commit"));
         }
-        None => (
-            Reason::Synchronizing,
-            format!("{follower} follows {leader} in era {}", pair.record.era).into(),
-        ),
+        let message = format!("commit Required applies once {follower} is synchronized");
+        return (Reason::Linking, message.into());
+    }
+    let follows = format!("{follower} follows {leader}");
+    match unread(pair.observation) {
+        Some(why) => (Reason::TwinUnread, why.prefixed(format!("{follows}, but "))),
+        None => (Reason::Synchronizing, format!("{follows} in era {}", pair.record.era).into()),
     }
 }
 
@@ -367,11 +342,9 @@ fn superseded(pair: &Pair<'_>) -> Message {
     let TwinRecord { twin, era, led, .. } = pair.record;
     let what = format!("era {era} belongs to {twin}, and {own} rejects writes");
     let (Some(_), Some(names)) = (pair.twin_heartbeat(), lag::only_here(pair)) else {
-        return format!(
-            "{what}; waiting to see {twin} lead; to lead here instead: {}",
-            force(pair.record)
-        )
-        .into();
+        let remedy = force(pair.record);
+        return format!("{what}; waiting to see {twin} lead; to lead here instead: {remedy}")
+            .into();
     };
     let discards = pair.record.discards();
     if names.is_empty() && pair.record.change.is_none() {
@@ -384,10 +357,8 @@ fn superseded(pair: &Pair<'_>) -> Message {
         );
     }
     if discards && !names.is_empty() && eras::awaits_backup(pair) {
-        return format!(
-            "{what}; it follows once its next log backup saves its unreplicated commits"
-        )
-        .into();
+        let when = "once its next log backup saves its unreplicated commits";
+        return format!("{what}; it follows {when}").into();
     }
     if names.is_empty() || discards {
         return format!("{what}; it is about to follow").into();
@@ -449,17 +420,11 @@ fn without_twin_spec(pair: &Pair<'_>) -> Option<(decide::Reason, Message)> {
     let remedy =
         format!("put it back, or, for {own} to accept writes alone, {first}{}", force(record));
     if record.state == TwinState::Following {
-        let message = Message::with_remedy(
-            format!("spec.twin was removed, but {own} still follows {twin}"),
-            remedy,
-        );
-        return Some((decide::Reason::StillFollowing, message));
+        let cause = format!("spec.twin was removed, but {own} still follows {twin}");
+        return Some((decide::Reason::StillFollowing, Message::with_remedy(cause, remedy)));
     }
-    let message = Message::with_remedy(
-        format!("spec.twin was removed while commits need {twin}, which is unavailable"),
-        remedy,
-    );
-    record.required.then_some((decide::Reason::TwinRefused, message))
+    let cause = format!("spec.twin was removed while commits need {twin}, which is unavailable");
+    record.required.then(|| (decide::Reason::TwinRefused, Message::with_remedy(cause, remedy)))
 }
 
 /// Status, reason and message of condition `Available` for a group whose primary serves. `None`:
@@ -486,11 +451,8 @@ pub fn available(view: &View<'_>) -> Option<(bool, decide::Reason, Message)> {
     };
     let pair = pair.filter(|pair| why_kept(pair).is_none() || !is_unreadable(pair));
     if pair.is_some_and(|pair| pair.is_following() && pair.has_databases()) {
-        return Some((
-            true,
-            decide::Reason::Following,
-            format!("the copies on {own} are readable").into(),
-        ));
+        let message = format!("the copies on {own} are readable");
+        return Some((true, decide::Reason::Following, message.into()));
     }
     // A follower without databases is available if its leader has no database either.
     readiness(view).map(|(reason, message)| (reason == decide::Reason::Following, reason, message))

@@ -73,13 +73,9 @@ pub fn remember_older(pair: &Pair<'_>) -> Option<TwinRecord> {
         !record.served.iter().any(|entry| entry.starts_with(&key(request)))
     };
     let request = pair.observation.twin.carried_out.iter().find(is_new)?;
-    let served = record
-        .served
-        .iter()
-        .cloned()
-        .chain([format!("{} {}", key(request), request.uid)])
-        .collect();
-    Some(TwinRecord { served, ..record.clone() })
+    let mut record = record.clone();
+    record.served.push(format!("{} {}", key(request), request.uid));
+    Some(record)
 }
 
 /// Decides what to do about a `Failover` that asks for a change of leader. A completed `Failover`
@@ -97,12 +93,10 @@ pub fn judge(view: &View<'_>, request: &LeaderRequest) -> RequestVerdict {
     }
     match verdict(view, request) {
         RequestVerdict::Done(_) if served.is_none() => {
-            let served = [format!("{key} {uid}")]
-                .into_iter()
-                .chain(record.served.clone())
-                .take(MAX_REMEMBERED_REQUESTS)
-                .collect();
-            RequestVerdict::Begin(TwinRecord { served, ..record.clone() })
+            let mut record = record.clone();
+            record.served.insert(0, format!("{key} {uid}"));
+            record.served.truncate(MAX_REMEMBERED_REQUESTS);
+            RequestVerdict::Begin(record)
         }
         verdict => verdict,
     }
@@ -213,10 +207,9 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
     };
     let follower = if pair.is_connected() { pair.twin_is(TwinState::Following) } else { None };
     let Some(heartbeat) = follower else {
-        return wait_then_refuse(
-            request,
-            format!("{twin} is not replicating or cannot be queried; see condition TwinFollows"),
-        );
+        let why =
+            format!("{twin} is not replicating or cannot be queried; see condition TwinFollows");
+        return wait_then_refuse(request, why);
     };
     let lags = lag::seconds(pair);
     let is_late = |name: &_| {
@@ -243,16 +236,12 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
             "{twin} does not run SQL Server {version}, as {own} does; finish the update first"
         ));
     }
-    if let Some((name, _)) = pair
-        .observation
-        .replicas
-        .iter()
-        .find(|(_, it)| it.mode.holds_data() && it.facts().is_none())
-    {
-        return wait_then_refuse(
-            request,
-            format!("{name} is unreachable, so it cannot be fenced; check its pod and the network"),
-        );
+    let mut with_data =
+        pair.observation.replicas.iter().filter(|(_, replica)| replica.mode.holds_data());
+    if let Some((name, _)) = with_data.find(|(_, replica)| replica.facts().is_none()) {
+        let why =
+            format!("{name} is unreachable, so it cannot be fenced; check its pod and the network");
+        return wait_then_refuse(request, why);
     }
     let change = Some(LeaderChange { request: request.uid.clone(), ..LeaderChange::default() });
     RequestVerdict::Begin(TwinRecord { change, ..pair.to(TwinState::Offering) })

@@ -85,17 +85,13 @@ fn row(view: &View<'_>) -> Option<Row> {
     let observation = view.observation;
     let record = view.record.twin.as_deref();
     let spec = observation.twin_spec();
-    let certificates = observation
-        .certificates
-        .iter()
-        .filter(|(name, _)| observation.replicas.contains_key(*name));
+    let mut certificates = observation.certificates.clone();
+    certificates.retain(|name, _| observation.replicas.contains_key(name));
     Some(Row {
         card: observation.twin.own.clone()?,
         first: spec.is_some_and(|spec| spec.first_leader == observation.group.name),
         record: record.cloned(),
-        certificates: certificates
-            .map(|(name, certificate)| (name.clone(), certificate.clone()))
-            .collect(),
+        certificates,
         version: observation.replicas.keys().filter_map(|name| view.version(name)).min()?,
         synchronous: record.is_some_and(|record| wants_synchronous(observation, record)),
         learned: pair::learned(observation),
@@ -127,8 +123,8 @@ pub fn heartbeat(observation: &Observation) -> Option<Heartbeat> {
         diverged: has_diverged(own) || copies::is_stuck(&pair),
         heard: pair.twin_record().map_or(0, |theirs| theirs.serial),
         imported: twin::reading(observation)
-            .filter(|it| trusts_all(observation, &it.row))
-            .map(|it| certificates(&it.row)),
+            .filter(|reading| trusts_all(observation, &reading.row))
+            .map(|reading| certificates(&reading.row)),
         allows_contained: own.facts.server.allows_contained,
         data_bytes: Some(own.facts.data_bytes()),
         snapshots: objects::snapshots(&pair),
@@ -167,14 +163,9 @@ pub fn has_diverged(own: &OwnInstance) -> bool {
 }
 
 fn suspended<'a>(own: &'a OwnInstance, reason: &'a str) -> impl Iterator<Item = &'a DatabaseName> {
-    let copies = own
-        .facts
-        .databases
-        .iter()
-        .filter_map(|(name, database)| Some((name, database.own.as_ref()?)));
-    copies
-        .filter(move |(_, copy)| copy.suspend_reason.as_deref() == Some(reason))
-        .map(|(name, _)| name)
+    own.facts.databases.iter().filter_map(move |(name, database)| {
+        (database.own.as_ref()?.suspend_reason.as_deref() == Some(reason)).then_some(name)
+    })
 }
 
 fn has_record(pair: &Pair<'_>, instance: &OwnInstance) -> bool {
@@ -213,11 +204,8 @@ fn grant_access(view: &View<'_>, instance: &OwnInstance, row: Option<&Row>) -> V
 
 /// The twin's replicas whose endpoint certificates an instance has imported.
 fn trusted(instance: &OwnInstance) -> impl Iterator<Item = ReplicaName> {
-    let names = instance
-        .facts
-        .trusted
-        .keys()
-        .filter_map(|key| key.strip_prefix(TWIN_SITE)?.strip_prefix('_'));
+    let keys = instance.facts.trusted.keys();
+    let names = keys.filter_map(|key| key.strip_prefix(TWIN_SITE)?.strip_prefix('_'));
     names.filter_map(|name| ReplicaName::new(name).ok())
 }
 
@@ -274,7 +262,7 @@ fn end_sessions_then_barrier(pair: &Pair<'_>) -> Vec<Step> {
         return vec![];
     };
     let lacks = |name: &&DatabaseName| {
-        own.facts.marks(name).is_some_and(|it| it.barrier.as_ref() != Some(&change.request))
+        own.facts.marks(name).is_some_and(|marks| marks.barrier.as_ref() != Some(&change.request))
     };
     pair.databases()
         .filter(lacks)
@@ -283,15 +271,8 @@ fn end_sessions_then_barrier(pair: &Pair<'_>) -> Vec<Step> {
 }
 
 fn write_mark(view: &View<'_>, database: &DatabaseName, mark: Mark, value: &str) -> Step {
-    let primary = view.record.primary();
-    on(
-        primary,
-        TwinStep::Shared(LinkStep::WriteMark {
-            database: database.clone(),
-            mark,
-            value: value.into(),
-        }),
-    )
+    let step = LinkStep::WriteMark { database: database.clone(), mark, value: value.into() };
+    on(view.record.primary(), TwinStep::Shared(step))
 }
 
 /// Clears the extended property with which an upgrade marked the databases as superseded. The
@@ -317,25 +298,24 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
         return vec![];
     }
     let leader = pair.twin_is(TwinState::Leading);
-    if leader.is_some_and(|it| it.allows_contained) && !instance.facts.server.allows_contained {
+    if leader.is_some_and(|leader| leader.allows_contained)
+        && !instance.facts.server.allows_contained
+    {
         return vec![on(name, TwinStep::Shared(LinkStep::AllowContained))];
     }
     let change = |change| TwinStep::Change { serial: record.serial, change };
-    let outdated: Vec<_> =
-        drop_outdated(pair, name, instance).into_iter().map(|it| on(name, change(it))).collect();
+    let outdated: Vec<_> = drop_outdated(pair, name, instance)
+        .into_iter()
+        .map(|step| on(name, change(step)))
+        .collect();
     if !outdated.is_empty() {
         return outdated;
     }
     let mut steps = Vec::new();
     if name == pair.primary() {
         if let Some((link, _)) = pair.link() {
-            if let Some(step) = set_role(pair, link) {
-                steps.push(change(step));
-            } else if let Some(step) = set_settings(pair, link, instance) {
-                steps.push(change(step));
-            } else {
-                steps.extend(set_mode(pair));
-            }
+            let step = set_role(pair, link).or_else(|| set_settings(pair, link, instance));
+            steps.extend(step.map(change).or_else(|| set_mode(pair)));
             steps.extend(instance.facts.seed_again(link, &record.twin).map(TwinStep::Shared));
             for database in copies::joining(pair) {
                 steps.push(change(LinkStep::JoinCopy {
@@ -371,11 +351,8 @@ fn drop_outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) ->
     if !record.state.leads() && leader.is_none() || waits {
         return vec![];
     }
-    let old = instance
-        .facts
-        .links
-        .keys()
-        .filter(|link| link_number(link).is_some_and(|number| number != record.link));
+    let links = instance.facts.links.keys();
+    let old = links.filter(|link| link_number(link).is_some_and(|number| number != record.link));
     let old: Vec<_> =
         old.cloned().map(|link| LinkStep::DropLink { link, as_what: DropAs::Outdated }).collect();
     if !old.is_empty() || record.state.leads() || pair.link().is_some() {
@@ -467,10 +444,8 @@ fn set_mode(pair: &Pair<'_>) -> Option<TwinStep> {
     let synchronous = match record.state {
         TwinState::Leading | TwinState::Offering => wants_synchronous(pair.observation, record),
         TwinState::Following => {
-            pair.heartbeat_if(TwinState::takes_writes)
-                .and(twin::reading(pair.observation))?
-                .row
-                .synchronous
+            pair.heartbeat_if(TwinState::takes_writes)?;
+            twin::reading(pair.observation)?.row.synchronous
         }
         _ => return None,
     };

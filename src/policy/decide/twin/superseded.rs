@@ -23,11 +23,8 @@ pub fn proof(
     instance: &OwnInstance,
     name: &DatabaseName,
 ) -> Result<Proof, KeptCopy> {
-    superseded(
-        instance.facts.position(name),
-        pair.record.twin.as_str(),
-        successor(pair, leader, instance, name),
-    )
+    let successor = successor(pair, leader, instance, name);
+    superseded(instance.facts.position(name), pair.record.twin.as_str(), successor)
 }
 
 fn successor(
@@ -83,10 +80,10 @@ pub fn why_kept(pair: &Pair<'_>) -> Option<KeptCopy> {
     if pair.links().next().is_some() {
         return None;
     }
-    pair.observation.twin.instances.values().find_map(|it| {
-        copies::to_drop(pair, leader, it)
+    pair.observation.twin.instances.values().find_map(|instance| {
+        copies::to_drop(pair, leader, instance)
             .into_iter()
-            .find_map(|name| proof(pair, leader, it, name).err())
+            .find_map(|name| proof(pair, leader, instance, name).err())
     })
 }
 
@@ -95,18 +92,9 @@ fn judge_all(
     leader: &Heartbeat,
     own: &OwnInstance,
 ) -> Result<Vec<Proof>, KeptCopy> {
-    let joined = own
-        .facts
-        .databases
-        .iter()
-        .filter(|(_, database)| database.group.is_some())
-        .map(|(name, _)| name);
     let outside = copies::restoring_unjoined(own).filter(|name| leader.commits.contains_key(*name));
-    pair.databases()
-        .chain(joined)
-        .chain(outside)
-        .map(|name| proof(pair, leader, own, name))
-        .collect()
+    let all = pair.databases().chain(copies::joined(own)).chain(outside);
+    all.map(|name| proof(pair, leader, own, name)).collect()
 }
 
 /// The follower's twin record, switched to the leader's new distributed AG. The switch reseeds the
@@ -123,7 +111,7 @@ pub fn take_link(pair: &Pair<'_>) -> Option<TwinRecord> {
     let proven = leader
         .positions
         .iter()
-        .filter(|it| proofs.iter().any(|proof| proof.copy.database == it.database));
+        .filter(|position| proofs.iter().any(|proof| proof.copy.database == position.database));
     Some(TwinRecord { link: theirs.link, proven: proven.cloned().collect(), ..pair.record.clone() })
 }
 

@@ -57,7 +57,7 @@ impl ManagedSpec {
     }
 
     pub fn excludes(&self, kind: ObjectKind, name: &str) -> bool {
-        self.copied.get(&kind).is_some_and(|names| names.iter().any(|it| is_same(it, name)))
+        self.copied.get(&kind).is_some_and(|names| names.iter().any(|listed| is_same(listed, name)))
     }
 }
 
