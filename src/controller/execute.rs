@@ -203,7 +203,9 @@ impl<E: Executor> Execution<'_, E> {
             }
             None if position == StepPosition::Chain => return StepStart::ToBeWritten,
             None => match self.executor.background_write(step) {
-                Some(write) => RunningStep::write(step.clone(), write),
+                Some(write) => {
+                    RunningStep::spawn(step.clone(), async { StepResult::Kubernetes(write.await) })
+                }
                 None => return StepStart::ToBeWritten,
             },
         };
@@ -304,8 +306,8 @@ impl<S: Executable> RunningStep<S> {
                     return Err(Error::Retry("this process lost the leader Lease".into()));
                 }
                 let answer = instances.run(&replica, batch).await;
-                // A link gets this right when it is first needed. The step reports its own refusal,
-                // and is planned again.
+                // The permission for a distributed availability group is granted when it is first
+                // needed. The step reports its own refusal, and is planned again.
                 let lacks_right = batch.login == RunAs::Act
                     && answer.as_ref().is_err_and(Error::is_right_missing);
                 if lacks_right && permits.permit().is_some() {
@@ -315,15 +317,11 @@ impl<S: Executable> RunningStep<S> {
             }
             Ok(rows)
         };
-        Self::new(step, Task::spawn(async { StepResult::Instance(work.await) }))
+        Self::spawn(step, async { StepResult::Instance(work.await) })
     }
 
-    fn write(step: S, write: BoxFuture<'static, Result<(), k8s::Error>>) -> Self {
-        Self::new(step, Task::spawn(async { StepResult::Kubernetes(write.await) }))
-    }
-
-    fn new(step: S, task: Task<StepResult>) -> Self {
-        Self { lane: step.lane().map(|(name, _)| name), step, task }
+    fn spawn(step: S, work: impl Future<Output = StepResult> + Send + 'static) -> Self {
+        Self { lane: step.lane().map(|(name, _)| name), step, task: Task::spawn(work) }
     }
 
     /// Waits at most `timeout` for the answer. If the step still runs, it is returned as the error.
@@ -378,14 +376,8 @@ impl From<Result<(), k8s::Error>> for Ended {
         let outcome = match &answer {
             Ok(()) => Outcome::Done,
             Err(k8s::Error::Retry(_) | k8s::Error::NotLeader) => Outcome::NotSent,
-            Err(
-                k8s::Error::Refused(_)
-                | k8s::Error::CannotSign(_)
-                | k8s::Error::NameTaken(_)
-                | k8s::Error::OwnedBy(..)
-                | k8s::Error::StorageChanged(_),
-            ) => Outcome::Refused,
-            Err(k8s::Error::Lost(_) | k8s::Error::Unreadable(_)) => Outcome::Lost,
+            Err(error) if error.is_refusal() => Outcome::Refused,
+            Err(_) => Outcome::Lost,
         };
         Self { outcome, number: None, why: answer.err().map(|error| error.to_string()) }
     }

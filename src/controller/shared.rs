@@ -154,12 +154,8 @@ impl ErrorEvents {
         }
         let reason = Reason::NewerFormat;
         let why = format!("its status {too_new}");
-        let conditions = renew(
-            &[],
-            stalled(reason, &why),
-            object.meta().generation.unwrap_or_default(),
-            shared.wall(),
-        );
+        let generation = object.meta().generation.unwrap_or_default();
+        let conditions = renew(&[], stalled(reason, &why), generation, shared.wall());
         if let Err(error) = shared.kube.replace_conditions(object, &conditions).await {
             return self.failed(shared, object, UNWRITTEN, &error);
         }

@@ -50,6 +50,11 @@ impl Error {
         }
     }
 
+    /// Whether the call was refused, so that repeating it unchanged would not help.
+    pub fn is_refusal(&self) -> bool {
+        !matches!(self, Self::Retry(_) | Self::Lost(_) | Self::Unreadable(_) | Self::NotLeader)
+    }
+
     pub fn retry(error: impl ToString) -> Self {
         Self::Retry(error.to_string())
     }

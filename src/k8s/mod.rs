@@ -21,10 +21,9 @@ pub use sets::{is_workload, sizes};
 
 use crate::leader::Permits;
 use call_limit::{CallLimit, CallPermit};
-use futures::{StreamExt as _, stream::FuturesUnordered};
 use kube::Client;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// Longest time of a call.
 const API_CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -103,29 +102,6 @@ impl Kube {
                 API_CALL_TIMEOUT.as_secs()
             ))),
         }
-    }
-
-    /// Runs a read, and sends it again every second until one of the calls is answered. An open
-    /// connection may lead to an API server that is gone.
-    async fn insist<T, C>(
-        &self,
-        namespace: Option<&str>,
-        what: &str,
-        call: impl Fn() -> C,
-    ) -> Result<T, Error>
-    where
-        C: Future<Output = kube::Result<T>>,
-    {
-        let answer = async {
-            let mut calls = FuturesUnordered::from_iter([call()]);
-            loop {
-                tokio::select! {
-                    Some(answer) = calls.next() => return answer,
-                    () = sleep(URGENT_READ_RETRY_DELAY) => calls.push(call()),
-                }
-            }
-        };
-        self.read(namespace, what, answer).await
     }
 
     /// Runs a call that writes. It needs a permit, which is requested at the moment of sending.

@@ -2,6 +2,7 @@
 
 use super::{Error, Kube, URGENT_READ_RETRY_DELAY};
 use crate::api::{AvailabilityGroup, RollingUpgrade};
+use futures::{StreamExt as _, stream::FuturesUnordered};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use std::collections::BTreeMap;
@@ -60,7 +61,18 @@ impl Kube {
         name: &str,
     ) -> Result<Option<AvailabilityGroup>, Error> {
         let group = self.named(namespace, name);
-        self.insist(Some(namespace), &group.what, || group.api.get_opt(name)).await
+        // The read is sent again every second until one of the calls is answered, because an open
+        // connection may lead to an API server that is gone.
+        let answer = async {
+            let mut calls = FuturesUnordered::from_iter([group.api.get_opt(name)]);
+            loop {
+                tokio::select! {
+                    Some(answer) = calls.next() => return answer,
+                    () = sleep(URGENT_READ_RETRY_DELAY) => calls.push(group.api.get_opt(name)),
+                }
+            }
+        };
+        self.read(Some(namespace), &group.what, answer).await
     }
 
     /// Whether the `RollingUpgrade` with this name and this UID exists.

@@ -2,8 +2,8 @@
 
 use super::{Error, Kube, compare::contains, manager};
 use crate::{
-    api::{AvailabilityGroup, GroupRequest, Kind, RollingUpgrade, is_finished},
-    model::format,
+    api::{AvailabilityGroup, GroupRequest, Kind, RollingUpgrade, is_finished, upgrade_to_merge},
+    model::{ActiveUpgrade, format},
 };
 use jiff::Timestamp;
 use k8s_openapi::{
@@ -12,7 +12,7 @@ use k8s_openapi::{
 };
 use kube::{
     Api, Resource, ResourceExt,
-    api::{ListParams, Patch, PatchParams, PostParams},
+    api::{Patch, PatchParams, PostParams},
     core::object::HasStatus,
 };
 use serde::{Deserialize as _, Serialize};
@@ -60,11 +60,7 @@ impl Kube {
         version: Option<String>,
         status: Value,
     ) -> Result<K, Error> {
-        let metadata = ObjectMeta {
-            name: Some(of.name_any()),
-            resource_version: version,
-            ..ObjectMeta::default()
-        };
+        let metadata = ObjectMeta { namespace: None, resource_version: version, ..identity(of) };
         self.of(of).apply_status(manager, &manifest::<K>(&metadata, status)).await
     }
 
@@ -74,9 +70,9 @@ impl Kube {
     pub async fn upgrade(
         &self,
         read: &AvailabilityGroup,
-        upgrade: &Value,
+        upgrade: Option<&ActiveUpgrade>,
     ) -> Result<AvailabilityGroup, Error> {
-        self.merge_status(read, json!({ "upgrade": upgrade })).await
+        self.merge_status(read, json!({ "upgrade": upgrade_to_merge(upgrade) })).await
     }
 
     /// The same for any record in the status.
@@ -115,12 +111,7 @@ impl Kube {
 
     /// Writes the status of an object that cannot be read: only these conditions. The records stay.
     pub async fn condemn<K: Kind>(&self, about: &K, conditions: &[Condition]) -> Result<(), Error> {
-        let metadata = ObjectMeta {
-            name: Some(about.name_any()),
-            namespace: about.namespace(),
-            ..ObjectMeta::default()
-        };
-        let patch = manifest::<K>(&metadata, json!({ "conditions": conditions }));
+        let patch = manifest::<K>(&identity(about), json!({ "conditions": conditions }));
         let object = self.of_manifest(&patch);
         let params = PatchParams::apply(manager::STATUS).force();
         object
@@ -136,12 +127,7 @@ impl Kube {
         about: &K,
         conditions: &[Condition],
     ) -> Result<(), Error> {
-        let metadata = ObjectMeta {
-            name: Some(about.name_any()),
-            namespace: about.namespace(),
-            ..ObjectMeta::default()
-        };
-        let object = self.of_manifest(&manifest::<K>(&metadata, Value::Null));
+        let object = self.of_manifest(&manifest::<K>(&identity(about), Value::Null));
         let Some(live) = object.get().await? else { return Ok(()) };
         let mut status =
             live.data.get("status").and_then(Value::as_object).cloned().unwrap_or_default();
@@ -151,7 +137,7 @@ impl Kube {
         status
             .entry("failover")
             .and_modify(|word| *word = json!(conditions.first().map(|first| &first.reason)));
-        let metadata = ObjectMeta { resource_version: live.resource_version(), ..metadata };
+        let metadata = ObjectMeta { resource_version: live.resource_version(), ..identity(about) };
         object
             .apply_status(manager::STATUS, &manifest::<K>(&metadata, status.into()))
             .await
@@ -165,12 +151,10 @@ impl Kube {
         request: &K,
         status: &impl Serialize,
     ) -> Result<(), Error> {
-        let object = self.of(request);
         let status = serde_json::to_value(status)?;
-        let named = ListParams::default().fields(&format!("metadata.name={}", object.name));
-        let found =
-            self.list::<K>(&request.namespace().unwrap_or_default(), &object.what, &named).await?;
-        let Some(now) = found.iter().find(|found| found.uid() == request.uid()) else {
+        let namespace = request.namespace().unwrap_or_default();
+        let found = self.find::<K>(&namespace, &request.name_any()).await?;
+        let Some(now) = found.as_ref().filter(|found| found.uid() == request.uid()) else {
             return Ok(());
         };
         let wanted = status.get("conditions").map(Vec::<Condition>::deserialize).transpose()?;
@@ -220,6 +204,10 @@ impl Kube {
             }
         });
     }
+}
+
+fn identity(of: &impl Kind) -> ObjectMeta {
+    ObjectMeta { name: Some(of.name_any()), namespace: of.namespace(), ..ObjectMeta::default() }
 }
 
 fn manifest<K: Kind>(metadata: &ObjectMeta, status: Value) -> Value {

@@ -61,7 +61,7 @@ impl Kube {
         set: &str,
     ) -> Result<Option<Vec<String>>, Error> {
         let live = self.get::<StatefulSet>(namespace, set).await?;
-        let templates = live.and_then(|it| it.spec?.volume_claim_templates);
+        let templates = live.and_then(|set| set.spec?.volume_claim_templates);
         Ok(templates.map(|all| all.iter().map(ResourceExt::name_any).collect()))
     }
 
@@ -77,13 +77,13 @@ impl Kube {
         let set = self.named::<StatefulSet>(namespace, set);
         let is_ours = |live: &StatefulSet| {
             live.metadata.deletion_timestamp.is_none()
-                && live.owner_references().iter().any(|it| it.uid == group)
+                && live.owner_references().iter().any(|owner| owner.uid == group)
         };
         let Some(live) = set.get().await?.filter(is_ours) else { return Ok(None) };
         let wanted = if deletes { "Delete" } else { "Retain" };
-        let policy =
-            live.spec.as_ref().and_then(|it| it.persistent_volume_claim_retention_policy.as_ref());
-        if policy.and_then(|it| it.when_deleted.as_deref()) != Some(wanted) {
+        let spec = live.spec.as_ref();
+        let policy = spec.and_then(|spec| spec.persistent_volume_claim_retention_policy.as_ref());
+        if policy.and_then(|policy| policy.when_deleted.as_deref()) != Some(wanted) {
             let policy = json!({ "whenDeleted": wanted });
             set.merge(&json!({ "spec": { "persistentVolumeClaimRetentionPolicy": policy } }))
                 .await?;
@@ -99,10 +99,10 @@ impl Kube {
         owner: Option<OwnerReference>,
     ) -> Result<(), Error> {
         let Some(live) = self.claim(namespace, name).await? else { return Ok(()) };
-        if live.owner_references().iter().any(|it| is_workload(name, it)) == owner.is_some() {
+        if live.owner_references().iter().any(|owner| is_workload(name, owner)) == owner.is_some() {
             return Ok(());
         }
-        let others = live.owner_references().iter().filter(|it| !is_workload(name, it));
+        let others = live.owner_references().iter().filter(|owner| !is_workload(name, owner));
         let owners: Vec<_> = others.chain(&owner).collect();
         let metadata =
             json!({ "resourceVersion": live.resource_version(), "ownerReferences": owners });
@@ -172,7 +172,8 @@ impl Kube {
         from: u64,
         size: &str,
     ) -> Result<bool, Error> {
-        let Some(live) = self.get(namespace, name).await? else { return Ok(false) };
+        let claim = self.named::<PersistentVolumeClaim>(namespace, name);
+        let Some(live) = claim.get().await? else { return Ok(false) };
         let [requested, _] = sizes(&live);
         if requested != Some(from) {
             return Ok(false);
@@ -182,17 +183,15 @@ impl Kube {
             "metadata": { "name": name, "namespace": namespace },
             "spec": { "resources": { "requests": { "storage": size } } },
         });
-        self.named::<PersistentVolumeClaim>(namespace, name)
-            .apply(manager::OBJECTS, &patch)
-            .await?;
+        claim.apply(manager::OBJECTS, &patch).await?;
         Ok(true)
     }
 }
 
 /// The bytes that a claim requests, and those that its volume has.
 pub fn sizes(claim: &PersistentVolumeClaim) -> [Option<u64>; 2] {
-    let asked = claim.spec.as_ref().and_then(|it| it.resources.as_ref()?.requests.as_ref());
-    let there = claim.status.as_ref().and_then(|it| it.capacity.as_ref());
+    let asked = claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
+    let there = claim.status.as_ref().and_then(|status| status.capacity.as_ref());
     [asked, there].map(|all| Some(quantity::parse(&all?.get("storage")?.0)?.ceil() as u64))
 }
 

@@ -34,7 +34,6 @@ pub struct ServiceView {
     /// The ports to which it leads now, also those that its spec gives by name.
     pub pod_ports: BTreeSet<i32>,
     pub labels: BTreeMap<String, String>,
-    pub annotations: BTreeMap<String, String>,
     /// The field managers that have set its selector.
     pub selector_managers: BTreeSet<String>,
     /// Its pods, and whether each is ready.
@@ -55,6 +54,9 @@ pub enum JobView {
     Failed(String),
 }
 
+/// The state of a Job, and its annotations.
+pub type AnnotatedJob = (JobView, BTreeMap<String, String>);
+
 /// How long a Job took.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Seconds {
@@ -72,7 +74,7 @@ impl Kube {
         is_wanted: bool,
     ) -> Result<RollingUpgrade, Error> {
         let mut finalizers = read.finalizers().to_vec();
-        finalizers.retain(|it| it != SWITCHING);
+        finalizers.retain(|name| name != SWITCHING);
         finalizers.extend(is_wanted.then(|| SWITCHING.into()));
         let metadata =
             json!({ "resourceVersion": read.resource_version(), "finalizers": finalizers });
@@ -129,12 +131,8 @@ impl Kube {
         is_due: impl Fn(&Pod) -> bool,
     ) -> Result<(), Error> {
         let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let labels = labels.join(",");
-        let params = ListParams::default().labels(&labels);
-        let what = format!("pods with {labels} in {namespace}");
         let mut outcome = Ok(());
-        for pod in self.list::<Pod>(namespace, &what, &params).await?.iter().filter(|it| is_due(it))
-        {
+        for pod in self.all_pods(namespace, &labels.join(",")).await?.into_iter().filter(is_due) {
             let uid = pod.uid().unwrap_or_default();
             outcome = outcome.and(self.delete_pod(namespace, &pod.name_any(), &uid).await);
         }
@@ -143,22 +141,10 @@ impl Kube {
 
     /// Files of a ConfigMap by name. `None`: it does not exist.
     pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<Data>, Error> {
-        let map = self.get::<ConfigMap>(namespace, name).await?;
-        Ok(map.map(|map| {
-            let texts = map
-                .data
-                .unwrap_or_default()
-                .into_iter()
-                .map(|(name, text)| (name, text.into_bytes()));
-            texts
-                .chain(
-                    map.binary_data
-                        .unwrap_or_default()
-                        .into_iter()
-                        .map(|(name, bytes)| (name, bytes.0)),
-                )
-                .collect()
-        }))
+        let Some(map) = self.get::<ConfigMap>(namespace, name).await? else { return Ok(None) };
+        let texts = map.data.into_iter().flatten().map(|(name, text)| (name, text.into_bytes()));
+        let binary = map.binary_data.into_iter().flatten().map(|(name, bytes)| (name, bytes.0));
+        Ok(Some(texts.chain(binary).collect()))
     }
 
     /// The pull Secrets of a service account. `None`: it does not exist.
@@ -169,29 +155,29 @@ impl Kube {
     ) -> Result<Option<Vec<Value>>, Error> {
         check_name("ServiceAccount", account)?;
         let account = self.get::<ServiceAccount>(namespace, account).await?;
-        Ok(account.map(|it| it.image_pull_secrets.iter().flatten().map(|it| json!(it)).collect()))
+        let secrets = account.map(|account| account.image_pull_secrets.unwrap_or_default());
+        Ok(secrets.map(|all| all.iter().map(|secret| json!(secret)).collect()))
     }
 
     /// The state of a Job. One that belongs to a deleted object of the same name as its owner
     /// counts as absent.
-    pub async fn job(&self, namespace: &str, name: &str, owner: &str) -> Result<JobView, Error> {
-        self.annotated_job(namespace, name, owner).await.map(|(view, _)| view)
-    }
-
-    /// The same with its annotations.
-    pub async fn annotated_job(
+    pub async fn job(
         &self,
         namespace: &str,
         name: &str,
         owner: &str,
-    ) -> Result<(JobView, BTreeMap<String, String>), Error> {
+    ) -> Result<AnnotatedJob, Error> {
         let found = self.get(namespace, name).await?;
         let ours = |job: &Job| {
             job.metadata.deletion_timestamp.is_none()
                 && job.owner_references().iter().any(|reference| reference.uid == owner)
         };
         let Some(job) = found.filter(ours) else { return Ok((JobView::Absent, BTreeMap::new())) };
-        let mut pods = self.pods_of(namespace, name, job.metadata.uid.as_deref()).await?;
+        let mut pods = self.pods_with(namespace, &format!("{JOB}={name}")).await?;
+        // Users may give the Job's label to other pods, so the owner is checked.
+        let uid = job.metadata.uid.as_ref();
+        pods.retain(|pod| pod.owner_references().iter().any(|owner| Some(&owner.uid) == uid));
+        pods.sort_by_key(|pod| pod.creation_timestamp());
         let view = match end_of(&job, &pods) {
             Some(ended) => ended,
             None => JobView::Running(match pods.pop() {
@@ -204,34 +190,16 @@ impl Kube {
         Ok((view, job.annotations().clone()))
     }
 
-    /// The names of all pods that this selector selects.
-    pub async fn pod_names(&self, namespace: &str, labels: &str) -> Result<Vec<String>, Error> {
+    /// All pods that this label selector selects.
+    pub async fn all_pods(&self, namespace: &str, labels: &str) -> Result<Vec<Pod>, Error> {
         let params = ListParams::default().labels(labels);
-        let what = format!("pods with {labels} in {namespace}");
-        let pods = self.list::<Pod>(namespace, &what, &params).await?;
-        Ok(pods.iter().map(Pod::name_any).collect())
+        self.list(namespace, &format!("pods with {labels} in {namespace}"), &params).await
     }
 
     /// Some pods with these labels.
     pub async fn pods_with(&self, namespace: &str, labels: &str) -> Result<Vec<Pod>, Error> {
         let params = ListParams::default().labels(labels).limit(50);
         self.list(namespace, &format!("pods with {labels} in {namespace}"), &params).await
-    }
-
-    /// Pods of a Job, the newest last. Users may give its label to other pods, so the owner is
-    /// checked.
-    async fn pods_of(
-        &self,
-        namespace: &str,
-        job: &str,
-        uid: Option<&str>,
-    ) -> Result<Vec<Pod>, Error> {
-        let mut pods = self.pods_with(namespace, &format!("{JOB}={job}")).await?;
-        pods.retain(|pod| {
-            pod.owner_references().iter().any(|owner| Some(owner.uid.as_str()) == uid)
-        });
-        pods.sort_by_key(|pod| pod.creation_timestamp());
-        Ok(pods)
     }
 }
 
@@ -248,12 +216,8 @@ fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
         statuses.filter_map(|status| status.state.as_ref()?.terminated.clone()).collect()
     };
     let is = |kind: &str| {
-        job.status
-            .as_ref()?
-            .conditions
-            .iter()
-            .flatten()
-            .find(|it| it.type_ == kind && it.status == "True")
+        let conditions = job.status.as_ref()?.conditions.as_ref()?;
+        conditions.iter().find(|condition| condition.type_ == kind && condition.status == "True")
     };
     let is_complete = match (is("Complete"), is("Failed")) {
         (None, None) => {
@@ -277,14 +241,14 @@ fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
         .find(|words| !words.is_empty());
     let words = words
         .map(String::from)
-        .or_else(|| is("Failed")?.message.clone().filter(|it| !it.is_empty()));
+        .or_else(|| is("Failed")?.message.clone().filter(|message| !message.is_empty()));
     if !is_complete {
         return Some(JobView::Failed(words.unwrap_or_else(|| "its container has failed".into())));
     }
     let ran = ends.iter().find_map(|end| end.started_at.as_ref().zip(end.finished_at.as_ref()));
     let running = ran.map(|(started, finished)| finished.0.as_second() - started.0.as_second());
     let ended = is("Complete")
-        .and_then(|it| it.last_transition_time.as_ref())
+        .and_then(|complete| complete.last_transition_time.as_ref())
         .or(ran.map(|(_, finished)| finished));
     let times = job.metadata.creation_timestamp.as_ref().zip(ended);
     let whole = times.map_or(0, |(created, ended)| ended.0.as_second() - created.0.as_second());
@@ -295,7 +259,8 @@ fn end_of(job: &Job, pods: &[Pod]) -> Option<JobView> {
 fn is_evicted(pod: &Pod) -> bool {
     let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
     pod.metadata.deletion_timestamp.is_some()
-        || conditions.any(|it| it.type_ == "DisruptionTarget" && it.status == "True")
+        || conditions
+            .any(|condition| condition.type_ == "DisruptionTarget" && condition.status == "True")
 }
 
 fn view(service: Service) -> ServiceView {
@@ -325,7 +290,6 @@ fn view(service: Service) -> ServiceView {
         numbered_ports,
         pod_ports: BTreeSet::new(),
         labels: service.metadata.labels.unwrap_or_default(),
-        annotations: service.metadata.annotations.unwrap_or_default(),
         pods: BTreeMap::new(),
     }
 }

@@ -49,11 +49,8 @@ const NODE_LOSS_TOLERATION_SECONDS: u32 = 30;
 /// drills.
 pub fn passwords(group: &Group, random: [[u8; 24]; 2]) -> Value {
     let [login, drill] = random.map(|random| password(&random));
-    with(
-        own_secret(group, &login_secret(&group.name)),
-        "stringData",
-        json!({ PASSWORD: login, DRILL: drill }),
-    )
+    let secret = own_secret(group, &login_secret(&group.name));
+    with(secret, "stringData", json!({ PASSWORD: login, DRILL: drill }))
 }
 
 pub(super) fn access_name(group: &Group) -> String {
@@ -180,6 +177,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
             ("sa", login_secret(&group.name), vec![DRILL], vec![own])
         }
     };
+    let own_store = group.backups.backup.as_ref().map(|backup| &backup.store);
     let order = PodOrder {
         group: group.name.clone(),
         owner: Some(Owner { namespace: group.namespace.clone(), uid: group.uid.clone() }),
@@ -190,15 +188,11 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         task: task.clone(),
         certificates: group.managed.certificates.clone(),
         encrypts_with: group.managed.backup_certificate.clone(),
-        keeps_credential: group
-            .backups
-            .backup
-            .as_ref()
-            .is_some_and(|backup| backup.store.shares_credential_with(store)),
-        predecessor: group
-            .stage_of
-            .as_ref()
-            .map(|it| PredecessorOrder { group: it.group.clone(), expires: it.expires_backups }),
+        keeps_credential: own_store.is_some_and(|own| own.shares_credential_with(store)),
+        predecessor: group.stage_of.as_ref().map(|stage_of| PredecessorOrder {
+            group: stage_of.group.clone(),
+            expires: stage_of.expires_backups,
+        }),
     };
     (order, secret_volume("passwords", &secret, &keys))
 }
@@ -288,15 +282,14 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         "terminationMessagePolicy": LAST_WORDS,
         "volumeMounts": mounts,
     });
+    container = super::with_own_probes(container);
     if let PodTask::Stream(_) = task {
         let metrics =
             json!({ "name": "metrics", "containerPort": METRICS_PORT, "protocol": "TCP" });
         container = with(container, "ports", json!([metrics]));
         // That is cheaper than a command, and the pod is Ready within seconds.
         let readiness = json!({ "tcpSocket": { "port": "metrics" }, "periodSeconds": 10, "timeoutSeconds": 10 });
-        container = with(super::with_own_probes(container), "readinessProbe", readiness);
-    } else {
-        container = super::with_own_probes(container);
+        container = with(container, "readinessProbe", readiness);
     }
     let leaves = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"].map(|key| {
         json!({

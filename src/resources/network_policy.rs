@@ -49,7 +49,7 @@ pub fn network_policy(group: &Group, operator: &str) -> Option<Value> {
 }
 
 fn is_namespace(name: &str) -> bool {
-    name.trim_matches('-') == name && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-')
+    name.trim_matches('-') == name && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
 }
 
 /// The same policy, with just enough fields to delete it.

@@ -1,6 +1,6 @@
 //! The annotation that ends the backoff of a controller of Kubernetes.
 
-use super::backup::unwanted_deployment;
+use super::{backup::deployment_name, manifest};
 use crate::model::{Group, workload::Workload};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -11,13 +11,9 @@ const RETRY: &str = "quorate.dev/retry";
 /// ReplicaSet, which has the same effect there. The pod template stays as it is.
 pub fn retry_annotation(group: &Group, workload: Workload, now: Timestamp) -> Value {
     let (kind, name) = match workload {
-        Workload::Replicas(mode) => ("StatefulSet", json!(group.name.stateful_set(mode))),
-        Workload::BackupPod => {
-            ("Deployment", json!(unwanted_deployment(group).pointer("/metadata/name")))
-        }
+        Workload::Replicas(mode) => ("StatefulSet", group.name.stateful_set(mode)),
+        Workload::BackupPod => ("Deployment", deployment_name(group)),
     };
-    let annotations = json!({ RETRY: format!("{now:.0}") });
-    let metadata =
-        json!({ "name": name, "namespace": group.namespace, "annotations": annotations });
-    json!({ "apiVersion": "apps/v1", "kind": kind, "metadata": metadata })
+    let metadata = json!({ "annotations": { RETRY: format!("{now:.0}") } });
+    manifest("apps/v1", kind, &group.namespace, &name, metadata)
 }

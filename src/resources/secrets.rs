@@ -27,11 +27,8 @@ pub fn password(random: &[u8; 24]) -> String {
 
 /// Secret with the password of `sa`: an inherited one, or else a generated one.
 pub fn admin_secret(group: &Group, inherited: Option<String>, random: &[u8; 24]) -> Value {
-    with(
-        own_secret(group, &group.name.admin_secret()),
-        "stringData",
-        json!({ PASSWORD: inherited.unwrap_or_else(|| password(random)) }),
-    )
+    let data = json!({ PASSWORD: inherited.unwrap_or_else(|| password(random)) });
+    with(own_secret(group, &group.name.admin_secret()), "stringData", data)
 }
 
 /// Secret with the passwords of `quorate_look` and `quorate_act`, and with the text from which
@@ -52,11 +49,8 @@ pub fn operator_history(group: &Group, history: &str) -> Value {
 /// whom a twin trusts.
 pub fn card(group: &Group, card: &Card) -> Value {
     let text = ByteString(serde_json::to_vec_pretty(card).unwrap_or_default());
-    with(
-        object(group, "v1", "Secret", &card_name(group.name.as_str()), true),
-        "data",
-        json!({ CARD: text }),
-    )
+    let secret = object(group, "v1", "Secret", &card_name(group.name.as_str()), true);
+    with(secret, "data", json!({ CARD: text }))
 }
 
 /// Name, labels and owner of a Secret of the group. They tell an existing Secret of the group from

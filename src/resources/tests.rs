@@ -225,7 +225,7 @@ fn the_servers_certificate_carries_every_name_that_clients_use() {
     let (_, parsed) = x509_parser::parse_x509_certificate(pem.contents()).unwrap();
     let key_identifier = x509_parser::oid_registry::OID_X509_EXT_AUTHORITY_KEY_IDENTIFIER;
     assert!(
-        parsed.extensions().iter().any(|it| it.oid == key_identifier),
+        parsed.extensions().iter().any(|extension| extension.oid == key_identifier),
         "RFC 5280 and Python require it"
     );
     assert!(
@@ -334,7 +334,7 @@ fn no_two_services_have_the_same_selector_wherever_they_lead() {
             all.push(super::route_writers(&group, &traffic_name, to, writers));
             let selectors = all.iter().filter_map(|service| service["spec"].get("selector"));
             let different: std::collections::BTreeSet<_> =
-                selectors.map(|it| it.to_string()).collect();
+                selectors.map(|selector| selector.to_string()).collect();
             assert_eq!(different.len(), 7, "{to:?} {writers:?}");
         }
     }

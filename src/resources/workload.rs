@@ -59,13 +59,8 @@ pub fn with_only(set: Value, pod: Option<&ReplicaName>) -> Value {
 /// another process finds them.
 pub fn former(group: &Group, settings: &str) -> Value {
     let name = group.name.stateful_set(Mode::Synchronous);
-    manifest(
-        "apps/v1",
-        "StatefulSet",
-        &group.namespace,
-        &name,
-        json!({ "annotations": { FORMER: settings } }),
-    )
+    let metadata = json!({ "annotations": { FORMER: settings } });
+    manifest("apps/v1", "StatefulSet", &group.namespace, &name, metadata)
 }
 
 /// StatefulSets that may be deleted, because the spec asks for no replicas of their mode and none
@@ -116,11 +111,8 @@ fn stateful_set(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
         "template": template(group, mode, settings),
         "volumeClaimTemplates": claims,
     });
-    with(
-        object(group, "apps/v1", "StatefulSet", &group.name.stateful_set(mode), true),
-        "spec",
-        spec,
-    )
+    let set = object(group, "apps/v1", "StatefulSet", &group.name.stateful_set(mode), true);
+    with(set, "spec", spec)
 }
 
 fn mode_label(mode: Mode) -> &'static str {
@@ -210,7 +202,7 @@ fn template(group: &Group, mode: Mode, settings: &PodSettings) -> Value {
         merged(json!({ "labels": labels, "annotations": own }), of_pods(group, settings));
     let sidecars = settings.items("sidecars").map(sidecar);
     let (native, plain): (Vec<_>, Vec<_>) =
-        sidecars.partition(|it| it.get("restartPolicy").is_some());
+        sidecars.partition(|sidecar| sidecar.get("restartPolicy").is_some());
     let spec = json!({
         "terminationGracePeriodSeconds": settings.termination_grace_seconds(),
         "readinessGates": [{ "conditionType": GATE }],
@@ -236,7 +228,7 @@ fn sidecar(container: Value) -> Value {
     let added = own("capabilities/add").and_then(Value::as_array).into_iter().flatten();
     if own("runAsUser") == Some(&json!(0))
         || own("privileged") == Some(&json!(true))
-        || added.filter_map(Value::as_str).any(|it| it.ends_with("SYS_ADMIN"))
+        || added.filter_map(Value::as_str).any(|name| name.ends_with("SYS_ADMIN"))
     {
         return container;
     }

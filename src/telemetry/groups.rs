@@ -10,141 +10,63 @@ use prometheus_client::{
 use std::{collections::BTreeMap, fmt};
 use strum::VariantArray;
 
-/// What a number says about a group or an upgrade.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
-pub enum Metric {
-    Observed,
-    Condition,
-    Info,
-    Warning,
-    CommitQuorum,
-    OutdatedPods,
-    LastFailover,
-    LastFailoverPart,
-    ReplicaConnected,
-    ReplicaPrimary,
-    ReplicaSynchronized,
-    ReplicaSilent,
-    CertificateEnd,
-    DatabaseSynchronized,
-    DatabaseSuspended,
-    LogSendQueue,
-    RedoQueue,
-    Lag,
-    LastLogBackup,
-    DrillRestore,
-    ImportLag,
-    TwinEra,
-    TwinLag,
-    TwinSendQueue,
-    TwinLogHeld,
-    UpgradeStep,
-    UpgradeReadOnly,
-    UpgradeReadOnlyLimit,
-    UpgradeRolledBack,
-    UpgradeApproval,
-}
+/// Generates [`Metric`] from a table. Each row has the variant, the name without prefix and unit,
+/// the unit if there is one, and the help text.
+macro_rules! metrics {
+    ($($metric:ident: $name:literal $(in $unit:ident)?, $help:literal;)*) => {
+        /// What a number says about a group or an upgrade.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
+        pub enum Metric {
+            $($metric,)*
+        }
 
-impl Metric {
-    /// The name without prefix and unit, the help text, and the unit.
-    fn described(self) -> (&'static str, &'static str, Option<Unit>) {
-        match self {
-            Self::Observed => {
-                ("group_observed_timestamp", "When the group was last observed", Some(Seconds))
-            }
-            Self::ImportLag => {
-                ("import_lag", "Age of the last backup that an import has restored", Some(Seconds))
-            }
-            Self::DrillRestore => {
-                ("drill_restore", "How long the last drill took, if it succeeded", Some(Seconds))
-            }
-            Self::Condition => {
-                ("group_condition", "1 if a condition of the group is True, 0 if it is False", None)
-            }
-            Self::Info => ("group_info", "1, with the primary and its SQL Server version", None),
-            Self::Warning => {
-                ("group_warning", "1 for each warning in the status of the group", None)
-            }
-            Self::CommitQuorum => {
-                ("group_commit_quorum", "Secondaries for which each commit waits", None)
-            }
-            Self::OutdatedPods => ("group_outdated_pods", "Pods with outdated settings", None),
-            Self::LastFailover => (
-                "group_last_failover_timestamp",
-                "Time of the last failover, by kind",
-                Some(Seconds),
-            ),
-            Self::LastFailoverPart => (
-                "group_last_failover_part",
-                "Duration of each phase of the last failover",
-                Some(Seconds),
-            ),
-            Self::ReplicaConnected => {
-                ("replica_connected", "1 if the replica is the primary or connected to it", None)
-            }
-            Self::ReplicaPrimary => ("replica_primary", "1 if the replica is the primary", None),
-            Self::ReplicaSynchronized => {
-                ("replica_synchronized", "1 if the replica has every commit", None)
-            }
-            Self::ReplicaSilent => {
-                ("replica_silent", "How long the replica has been unreachable", Some(Seconds))
-            }
-            Self::CertificateEnd => (
-                "replica_certificate_end_timestamp",
-                "When the server certificate expires",
-                Some(Seconds),
-            ),
-            Self::DatabaseSynchronized => {
-                ("database_synchronized", "1 if this copy has every commit", None)
-            }
-            Self::DatabaseSuspended => {
-                ("database_suspended", "1 if data movement of this copy is suspended", None)
-            }
-            Self::LogSendQueue => (
-                "database_log_send_queue",
-                "Log that the primary has not sent to this secondary",
-                Some(Bytes),
-            ),
-            Self::RedoQueue => (
-                "database_redo_queue",
-                "Log received but not yet redone on this secondary",
-                Some(Bytes),
-            ),
-            Self::Lag => {
-                ("database_lag", "Secondary lag, as reported by SQL Server", Some(Seconds))
-            }
-            Self::UpgradeStep => {
-                ("upgrade_step", "1, with the step of the upgrade and its reason", None)
-            }
-            Self::UpgradeReadOnly => (
-                "upgrade_read_only",
-                "How long users have been unable to write; 0 if they can",
-                Some(Seconds),
-            ),
-            Self::UpgradeReadOnlyLimit => (
-                "upgrade_read_only_limit",
-                "The read-only time after which it rolls back",
-                Some(Seconds),
-            ),
-            Self::UpgradeRolledBack => {
-                ("upgrade_rolled_back", "1 if the last attempt was rolled back, by reason", None)
-            }
-            Self::UpgradeApproval => {
-                ("upgrade_awaits_approval", "1 for the approval that it waits for", None)
-            }
-            Self::TwinEra => ("twin_era", "Increases each time the leader twin changes", None),
-            Self::TwinLag => {
-                ("twin_lag", "Data loss window if the leader were lost now", Some(Seconds))
-            }
-            Self::TwinSendQueue => ("twin_send_queue", "Log not yet sent to the twin", Some(Bytes)),
-            Self::TwinLogHeld => {
-                ("twin_log_held", "Log that the leader keeps for a replica", Some(Bytes))
-            }
-            Self::LastLogBackup => {
-                ("database_last_log_backup_timestamp", "Time of the last log backup", Some(Seconds))
+        impl Metric {
+            /// The name, the help text and the unit.
+            fn described(self) -> (&'static str, &'static str, Option<Unit>) {
+                match self {
+                    $(Self::$metric => ($name, $help, None$(.or(Some($unit)))?),)*
+                }
             }
         }
-    }
+    };
+}
+
+metrics! {
+    Observed: "group_observed_timestamp" in Seconds, "When the group was last observed";
+    Condition: "group_condition", "1 if a condition of the group is True, 0 if it is False";
+    Info: "group_info", "1, with the primary and its SQL Server version";
+    Warning: "group_warning", "1 for each warning in the status of the group";
+    CommitQuorum: "group_commit_quorum", "Secondaries for which each commit waits";
+    OutdatedPods: "group_outdated_pods", "Pods with outdated settings";
+    LastFailover: "group_last_failover_timestamp" in Seconds, "Time of the last failover, by kind";
+    LastFailoverPart: "group_last_failover_part" in Seconds,
+        "Duration of each phase of the last failover";
+    ReplicaConnected: "replica_connected", "1 if the replica is the primary or connected to it";
+    ReplicaPrimary: "replica_primary", "1 if the replica is the primary";
+    ReplicaSynchronized: "replica_synchronized", "1 if the replica has every commit";
+    ReplicaSilent: "replica_silent" in Seconds, "How long the replica has been unreachable";
+    CertificateEnd: "replica_certificate_end_timestamp" in Seconds,
+        "When the server certificate expires";
+    DatabaseSynchronized: "database_synchronized", "1 if this copy has every commit";
+    DatabaseSuspended: "database_suspended", "1 if data movement of this copy is suspended";
+    LogSendQueue: "database_log_send_queue" in Bytes,
+        "Log that the primary has not sent to this secondary";
+    RedoQueue: "database_redo_queue" in Bytes, "Log received but not yet redone on this secondary";
+    Lag: "database_lag" in Seconds, "Secondary lag, as reported by SQL Server";
+    LastLogBackup: "database_last_log_backup_timestamp" in Seconds, "Time of the last log backup";
+    DrillRestore: "drill_restore" in Seconds, "How long the last drill took, if it succeeded";
+    ImportLag: "import_lag" in Seconds, "Age of the last backup that an import has restored";
+    TwinEra: "twin_era", "Increases each time the leader twin changes";
+    TwinLag: "twin_lag" in Seconds, "Data loss window if the leader were lost now";
+    TwinSendQueue: "twin_send_queue" in Bytes, "Log not yet sent to the twin";
+    TwinLogHeld: "twin_log_held" in Bytes, "Log that the leader keeps for a replica";
+    UpgradeStep: "upgrade_step", "1, with the step of the upgrade and its reason";
+    UpgradeReadOnly: "upgrade_read_only" in Seconds,
+        "How long users have been unable to write; 0 if they can";
+    UpgradeReadOnlyLimit: "upgrade_read_only_limit" in Seconds,
+        "The read-only time after which it rolls back";
+    UpgradeRolledBack: "upgrade_rolled_back", "1 if the last attempt was rolled back, by reason";
+    UpgradeApproval: "upgrade_awaits_approval", "1 for the approval that it waits for";
 }
 
 /// One number. The labels `namespace`, and `group` or `upgrade`, are added to its own.

@@ -39,10 +39,6 @@ pub struct HistorySchedule {
 }
 
 impl Reader for HistorySchedule {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, is_steady, .. }: ReadContext<'_>) {
         if observation.backup_spec().is_none() || observation.group.paused {
             return *self = Self::default();
@@ -64,7 +60,8 @@ impl Reader for HistorySchedule {
 impl HistorySchedule {
     pub fn sending(&mut self, replica: &ReplicaName) {
         let last = self.replicas.remove(replica);
-        let (interrupted, error) = last.map(|it| (it.interrupted, it.error)).unwrap_or_default();
+        let (interrupted, error) =
+            last.map(|last| (last.interrupted, last.error)).unwrap_or_default();
         let batch = LastBatch { sent: Instant::now(), delay: TRIM_INTERVAL, interrupted, error };
         self.replicas.insert(replica.clone(), batch);
     }
@@ -72,7 +69,7 @@ impl HistorySchedule {
     pub fn answered(&mut self, replica: &ReplicaName, answer: &Result<Answer, sql::Error>) {
         let Some(last) = self.replicas.get_mut(replica) else { return };
         let may_pass =
-            |error: &sql::Error| error.number().is_none_or(|it| BUSY_ERRORS.contains(&it));
+            |error: &sql::Error| error.number().is_none_or(|number| BUSY_ERRORS.contains(&number));
         match answer.as_ref().map(read_deleted) {
             Ok(Ok(deleted)) => {
                 last.interrupted = 0;

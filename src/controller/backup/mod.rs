@@ -19,7 +19,10 @@ use crate::{
         backup::{Reason, recoverable, restore},
         observation::{JobFacts, JobState, Reported, RestoreFailure},
     },
-    k8s::{self, Kube, upgrade::JobView},
+    k8s::{
+        self, Kube,
+        upgrade::{AnnotatedJob, JobView},
+    },
     model::{
         DatabaseName, Group, ReplicaName,
         backup::{BackupFault, BackupReport, JobOutcome, Problem, Store},
@@ -56,7 +59,7 @@ struct ReportScope {
 }
 
 /// The ID and the state of a Job. `None`: there is no such Job.
-type Found = Option<(String, JobState)>;
+pub type Found = Option<(String, JobState)>;
 
 struct PodReports {
     at: Instant,
@@ -124,9 +127,9 @@ impl BackupReader {
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
             let read = self.reading.take().map(|mut read| {
-                read.reports
-                    .values_mut()
-                    .for_each(|row| row.age += read.at.elapsed() + REPORT_READ_INTERVALS.0);
+                for row in read.reports.values_mut() {
+                    row.age += read.at.elapsed() + REPORT_READ_INTERVALS.0;
+                }
                 PodReports { at: Instant::now(), ..read }
             });
             (self.subject, self.reading) =
@@ -246,16 +249,8 @@ async fn read(
     let group = &instances.group;
     let mut jobs = Vec::new();
     for kind in kinds {
-        let answer = kube.annotated_job(&group.namespace, &job_name(group, kind), &group.uid).await;
-        let found = |(view, mut annotations): (_, BTreeMap<_, _>)| {
-            let state = job_state(view)?;
-            // Without its ID it is replaced, and gets the image that this operator names.
-
-            let is_outdated =
-                state.is_waiting() && annotations.get(OWN_IMAGE) != Some(&group.pods.prepare_image);
-            Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state))
-        };
-        jobs.push((kind, answer.map(found)));
+        let answer = kube.job(&group.namespace, &job_name(group, kind), &group.uid).await;
+        jobs.push((kind, answer.map(|job| id_and_state(job, &group.pods.prepare_image))));
     }
     let mut reading = PodReports {
         at: Instant::now(),
@@ -270,13 +265,11 @@ async fn read(
         // The last reports grow older. If every volume is lost, they show how far the backups
         // reach.
         Err(error) => {
-            let (at, mut reports) = before.unwrap_or((reading.at, BTreeMap::new()));
-            reports.values_mut().for_each(|row| row.age += reading.at - at);
-            return Some(PodReports {
-                reports,
-                silence: format!("its reports on {primary} cannot be read: {error}"),
-                ..reading
-            });
+            let (at, reports) = before.unwrap_or((reading.at, BTreeMap::new()));
+            reading.reports = reports;
+            reading.reports.values_mut().for_each(|row| row.age += reading.at - at);
+            reading.silence = format!("its reports on {primary} cannot be read: {error}");
+            return Some(reading);
         }
     }
     if group.backups.backup.is_some()
@@ -301,12 +294,20 @@ async fn read(
 /// What the Deployment says about a pod that it cannot create.
 async fn refusal_of_backup_pod(kube: &Kube, group: &Group) -> Option<String> {
     let found = kube.get::<Deployment>(&group.namespace, &deployment_name(group)).await.ok()??;
-    let mut conditions = found.status?.conditions?.into_iter();
-    conditions.find(|it| it.type_ == "ReplicaFailure" && it.status == "True")?.message
+    let conditions = found.status?.conditions?;
+    let failure = conditions.into_iter().find(|condition| condition.type_ == "ReplicaFailure")?;
+    failure.message.filter(|_| failure.status == "True")
 }
 
-/// The state of a Job that runs `quorate pod`. `None`: there is none.
-pub fn job_state(view: JobView) -> Option<JobState> {
+/// Interprets a Job that runs `quorate pod`. `own_image` is the image that a new Job would get.
+pub fn id_and_state((view, mut annotations): AnnotatedJob, own_image: &String) -> Found {
+    let state = job_state(view)?;
+    // Without its ID, a Job that waits with another image is replaced.
+    let is_outdated = state.is_waiting() && annotations.get(OWN_IMAGE) != Some(own_image);
+    Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state))
+}
+
+fn job_state(view: JobView) -> Option<JobState> {
     Some(match view {
         JobView::Absent => return None,
         JobView::Running(pod) => {

@@ -22,10 +22,6 @@ pub struct RememberedBackups {
 }
 
 impl Reader for RememberedBackups {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, instances, .. }: ReadContext<'_>) {
         let members = observation.members().filter(|_| later_backups::needs_history(observation));
         let processes: Vec<_> =
@@ -52,7 +48,8 @@ async fn ask(
     let mut ends = BTreeMap::<DatabaseName, Lsn>::new();
     for replica in replicas {
         let answer = instances.query_aside(&replica, remembered::QUERY).await;
-        let found = answer.map_err(|error| error.to_string()).and_then(|it| remembered::read(&it));
+        let found =
+            answer.map_err(|error| error.to_string()).and_then(|rows| remembered::read(&rows));
         for (database, end) in found.map_err(|why| format!("{replica}: {why:.300}"))? {
             let known = ends.entry(database).or_default();
             *known = end.max(*known);

@@ -39,10 +39,8 @@ fn time(at: Timestamp) -> Time {
 
 /// The first whole second from `at` on.
 fn next_time(at: Timestamp) -> Time {
-    Time(
-        Timestamp::from_second(at.as_second() + i64::from(at.subsec_nanosecond() > 0))
-            .unwrap_or(at),
-    )
+    let second = at.as_second() + i64::from(at.subsec_nanosecond() > 0);
+    Time(Timestamp::from_second(second).unwrap_or(at))
 }
 
 fn number(value: u64) -> i64 {
@@ -90,8 +88,8 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> BackupFacts {
     };
     let recoverable = condition_of(status, ConditionType::Recoverable);
     BackupFacts {
-        requests: requests.iter().filter(|it| !it.finished()).map(request).collect(),
-        taken: requests.iter().filter(|it| !it.is_log()).filter_map(taken).collect(),
+        requests: requests.iter().filter(|backup| !backup.finished()).map(request).collect(),
+        taken: requests.iter().filter(|backup| !backup.is_log()).filter_map(taken).collect(),
         was_restored: status.is_some_and(|status| status.restored.is_some()),
         was_paused: recoverable.is_some_and(|found| found.reason == Reason::BackupPaused.as_str()),
         was_recoverable: recoverable.is_some_and(is_true),
@@ -244,7 +242,7 @@ fn reported(
     let from: Option<Vec<_>> = all
         .iter()
         .filter(|(name, _)| are_all || !is_restored(name))
-        .map(|(_, it)| it.from)
+        .map(|(_, report)| report.from)
         .collect();
     let mut deleted: Vec<_> = all.values().filter_map(|report| report.deleted.as_deref()).collect();
     deleted.sort_by_key(|sentence| Reverse(*sentence));
@@ -252,8 +250,8 @@ fn reported(
     GroupBackupStatus {
         line: all.values().find_map(|report| report.line.as_deref()).map(short),
         lines: lines(all).unwrap_or_else(|| before.lines.clone()),
-        continues_predecessor: all.values().any(|it| it.continues_predecessor)
-            && all.values().all(|it| it.continues_predecessor || it.problem.is_none()),
+        continues_predecessor: all.values().any(|report| report.continues_predecessor)
+            && all.values().all(|report| report.continues_predecessor || report.problem.is_none()),
         last_deletion: deleted.max(before.last_deletion.clone()),
         recoverable_from: from.and_then(|from| from.into_iter().max()).map(next_time),
         holes,
@@ -262,7 +260,7 @@ fn reported(
     }
 }
 
-/// A name that came from the store, by way of an instance.
+/// Truncates a name that an instance has read from the object store.
 fn short(name: &str) -> String {
     format!("{name:.63}")
 }
@@ -274,7 +272,7 @@ fn lines(all: &BTreeMap<&DatabaseName, &Coverage>) -> Option<Vec<LineStatus>> {
     let mut lines: Vec<_> = earlier.take(MAX_LINES).chain(of_group.take(MAX_LINES)).collect();
     lines.sort_by_key(|(_, line)| line.began());
     let lines = lines.into_iter().map(|(group, line)| {
-        // These times of the own line would change the status each hour.
+        // The times of the group's own backup line are left out: they would change every hour.
         let (from, to) = line.written.filter(|_| line.name != *own).unzip();
         LineStatus {
             name: short(&line.name),
@@ -294,6 +292,10 @@ fn own_line(status: Before<'_>) -> Option<&LineStatus> {
     backup.lines.iter().find(|line| backup.line.as_ref() == Some(&line.name))
 }
 
+fn holes(status: Before<'_>) -> &[Hole] {
+    status.and_then(|status| status.backup.as_ref()).map_or(&[], |backup| &backup.holes)
+}
+
 fn last_deletion(status: Before<'_>) -> Option<&String> {
     status?.backup.as_ref()?.last_deletion.as_ref()
 }
@@ -301,14 +303,10 @@ fn last_deletion(status: Before<'_>) -> Option<&String> {
 fn last_data_backup(all: &BTreeMap<&DatabaseName, &Coverage>) -> Option<DataBackup> {
     let last: Vec<_> =
         all.values().map(|report| report.last_data_backup.as_ref()).collect::<Option<_>>()?;
+    let is_full = last.iter().all(|backup| backup.kind == BackupKind::Full);
     Some(DataBackup {
         at: time(last.iter().map(|backup| backup.at).min()?),
-        kind: if last.iter().all(|backup| backup.kind == BackupKind::Full) {
-            "Full"
-        } else {
-            "Differential"
-        }
-        .into(),
+        kind: if is_full { "Full" } else { "Differential" }.into(),
         bytes: number(last.iter().map(|backup| backup.bytes).fold(0, u64::saturating_add)),
         seconds: number(last.iter().map(|backup| backup.seconds).fold(0, u64::saturating_add)),
     })
@@ -327,13 +325,13 @@ pub fn restored(observation: &Observation, before: Before<'_>) -> Option<Restore
         }
         None => before
             .or_else(|| {
-                observation.cutover().map(|it| Restored {
+                observation.cutover().map(|cutover| Restored {
                     at: time(wall),
-                    point_in_time: Some(it.point_in_time.clone()),
-                    line: it.line.clone(),
+                    point_in_time: Some(cutover.point_in_time.clone()),
+                    line: cutover.line.clone(),
                     message: None,
-                    bytes: Some(it.bytes),
-                    seconds: Some(it.seconds),
+                    bytes: Some(cutover.bytes),
+                    seconds: Some(cutover.seconds),
                 })
             })
             .or_else(|| {
@@ -350,25 +348,18 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     let is_import =
         earlier.is_none() && condition_of(Some(after), ConditionType::Imported).is_some();
     let restored = after.restored.as_ref().filter(|now| earlier != Some(now) && !is_import);
-    events.extend(
-        restored
-            .and_then(from_status)
-            .map(|done| (Reason::Restored, format!("restored {}", done.in_words()))),
-    );
+    if let Some(done) = restored.and_then(from_status) {
+        events.push((Reason::Restored, format!("restored {}", done.in_words())));
+    }
     for kind in [ConditionType::Recoverable, ConditionType::Proven, ConditionType::Imported] {
         let Some(now) = condition_of(Some(after), kind) else { continue };
         let is_another_drill =
             kind == ConditionType::Proven && last_drill(before) != last_drill(Some(after));
-        if is_another_drill || condition_of(before, kind).is_none_or(|old| old.reason != now.reason)
-        {
-            // Condition Ready announces that one.
-            events.extend(
-                now.reason
-                    .parse()
-                    .ok()
-                    .filter(|reason| *reason != Reason::Restoring)
-                    .map(|reason| (reason, now.message.clone())),
-            );
+        let is_new = condition_of(before, kind).is_none_or(|old| old.reason != now.reason);
+        // The event for `Restoring` comes from condition Ready.
+        let reason = now.reason.parse().ok().filter(|reason| *reason != Reason::Restoring);
+        if let Some(reason) = reason.filter(|_| is_new || is_another_drill) {
+            events.push((reason, now.message.clone()));
         }
     }
     if let Some(own) =
@@ -383,13 +374,7 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     }
     let deleted = last_deletion(Some(after)).filter(|now| last_deletion(before) != Some(now));
     events.extend(deleted.map(|message| (Reason::BackupsDeleted, message.clone())));
-    let known = before
-        .and_then(|status| status.backup.as_ref())
-        .map(|backup| backup.holes.as_slice())
-        .unwrap_or_default();
-    for hole in
-        after.backup.iter().flat_map(|backup| &backup.holes).filter(|hole| !known.contains(hole))
-    {
+    for hole in holes(Some(after)).iter().filter(|hole| !holes(before).contains(hole)) {
         let database = &hole.database;
         let from = hole.from.0;
         let to = hole.to.0;
@@ -412,11 +397,8 @@ pub fn events(before: Before<'_>, after: &AvailabilityGroupStatus) -> Vec<(Reaso
     events.extend(
         restored.and_then(|restored| Some((Reason::NothingRestored, restored.message.clone()?))),
     );
-    let new = after
-        .warnings
-        .iter()
-        .filter(|warning| before.is_none_or(|before| !before.warnings.contains(warning)));
-    events.extend(new.filter_map(own));
+    let is_new = |warning: &&Warning| before.is_none_or(|old| !old.warnings.contains(warning));
+    events.extend(after.warnings.iter().filter(is_new).filter_map(own));
     events.dedup();
     events
 }

@@ -136,15 +136,11 @@ impl Read {
                     return trust;
                 }
             };
+        let is_copied =
+            || resources::is_copied_authority(group, &text(&server, CA).unwrap_or_default());
         match tls::check(&server, group.replicas.keys().map(|replica| group.host(replica)), wall) {
             Ok(()) => self.certificate = Some(version),
-            Err(_)
-                if is_own
-                    && resources::is_copied_authority(
-                        group,
-                        &text(&server, CA).unwrap_or_default(),
-                    ) =>
-            {
+            Err(_) if is_own && is_copied() => {
                 self.gone = true;
                 self.unusable = Some(format!(
                     "Secret {name} was created for another namespace and is being replaced"
@@ -252,19 +248,10 @@ fn with_key(version: &str, key: &str) -> String {
 
 /// The earlier certificates of the servers, as another operator has stored them.
 async fn remembered(kube: &Kube, group: &Group) -> Result<Trust, Error> {
-    match kube.own_secret(&resources::tls_history(group, "")).await {
-        Ok(kept) => {
-            let read =
-                |kept: Data| serde_json::from_str::<Trust>(&text(&kept, resources::HISTORY)?).ok();
-            let mut trust = kept.and_then(read).unwrap_or_default();
-            trust.forget(|held| resources::is_copied_authority(group, &held.authorities));
-            Ok(trust)
-        }
-        // The Secret belongs to another owner. [`store_trust`] reports that.
-        Err(Error::NameTaken(_)) => Ok(Trust::default()),
-        // The Secret may exist. An operator that went on without it would overwrite it.
-        Err(error) => Err(error),
-    }
+    let json = passwords::history(kube, &resources::tls_history(group, "")).await?;
+    let mut trust: Trust = serde_json::from_str(&json).unwrap_or_default();
+    trust.forget(|held| resources::is_copied_authority(group, &held.authorities));
+    Ok(trust)
 }
 
 /// Stores the certificates for other operators.

@@ -48,17 +48,17 @@ pub struct Credentials {
     access: Option<Arc<Access>>,
     /// When they were read, and for which generation of the spec. `None`: they have to be read.
     read: Option<(Instant, i64)>,
-    /// Until then, an idle group leaves out the Secrets that Quorate generates.
+    /// Until this time, an idle group does not reread the Secrets that Quorate generates.
     turn: Option<Instant>,
-    /// When those were read.
+    /// When all Secrets were last read, including the generated ones.
     read_all: Option<Instant>,
-    /// The names and versions of the others.
+    /// The names and versions of the Secrets that the spec names.
     named: Vec<(String, String)>,
     /// What was wrong with them.
     error: Option<String>,
     /// Why a pod could not start with them.
     unusable: Option<String>,
-    /// One that Quorate generates itself is missing.
+    /// A Secret that Quorate generates is missing.
     pub lacks_own_secret: bool,
     /// Whether an earlier process has stored the history of passwords and certificates as it is
     /// now.
@@ -117,7 +117,7 @@ impl Credentials {
             self.certificate = certificate.map(|version| (version, shared.wall().as_second()));
         }
         self.error = (!wrong.is_empty()).then(|| wrong.join("; "));
-        // It is not created at once if that was just tried.
+        // A missing Secret is not re-created at once if that was just tried.
         let is_missing = gone && self.access.is_some() && age.is_some();
         // If a Secret is gone, the operator goes on with the passwords that it read before.
         if let Some(access) = access {
@@ -148,7 +148,7 @@ impl Credentials {
 
     /// Whether this earlier version of a login's Secret is known to have had the present password.
     pub fn is_present(&self, login: &str, version: &str) -> bool {
-        self.same_password.get(login).is_some_and(|all| all.iter().any(|it| it == version))
+        self.same_password.get(login).is_some_and(|all| all.iter().any(|known| known == version))
     }
 
     async fn named_are_unchanged(&self, kube: &Kube, group: &Group) -> bool {
@@ -172,9 +172,7 @@ impl Credentials {
         if *admin != group.pods.admin_secret || *tls != group.pods.tls_secret {
             return Some("the referenced Secrets have not been read yet".into());
         }
-        self.unusable
-            .as_ref()
-            .map(|why| Message::with_remedy(why, "correct that Secret or the spec"))
+        Some(Message::with_remedy(self.unusable.as_ref()?, "correct that Secret or the spec"))
     }
 
     /// Whether the TLS Secret is good, and may have been another one when this pod was made.
@@ -230,10 +228,7 @@ impl Credentials {
         failures.work("reading its Secrets", self.error.clone());
         if self.endpoint_certificates.is_none() {
             let read = access::endpoint_certificates(kube, group).await;
-            failures.work(
-                "reading its endpoint certificates",
-                read.as_ref().err().map(ToString::to_string),
-            );
+            failures.result("reading its endpoint certificates", &read);
             self.endpoint_certificates = read.ok();
         }
     }
@@ -256,10 +251,12 @@ impl Credentials {
         if !self.is_history_stored {
             let of_passwords = passwords::store(kube, group, access.all_own()).await;
             let of_trust = access::store_trust(kube, group, &access.trust).await;
-            let error = of_passwords.and(of_trust).err().map(|error| error.to_string());
-            failures.work("storing its earlier passwords and certificates", error);
+            failures.result(
+                "storing its earlier passwords and certificates",
+                &of_passwords.and(of_trust),
+            );
         }
-        let error = access::publish(kube, group, access, &snapshot.pods).await.err();
-        failures.work("publishing its CA bundle", error.map(|error| error.to_string()));
+        let published = access::publish(kube, group, access, &snapshot.pods).await;
+        failures.result("publishing its CA bundle", &published);
     }
 }

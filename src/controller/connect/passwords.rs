@@ -7,6 +7,7 @@ use crate::{
     resources,
     sql::Secret,
 };
+use serde_json::Value;
 
 /// So many sets are kept. Each costs a refused login wherever the present one is refused.
 const MAX_PASSWORD_SETS: usize = 3;
@@ -27,20 +28,27 @@ type StoredPasswords = (String, String, Option<String>);
 
 /// The last sets that were known before the present one.
 pub fn before(present: &OwnPasswords, known: Vec<OwnPasswords>) -> Vec<OwnPasswords> {
-    let is_other = |it: &OwnPasswords| {
-        OwnPasswords { admin: it.admin.clone().or(present.admin.clone()), ..it.clone() } != *present
+    let is_other = |set: &OwnPasswords| {
+        OwnPasswords { admin: set.admin.clone().or(present.admin.clone()), ..set.clone() }
+            != *present
     };
     known.into_iter().filter(is_other).take(MAX_PASSWORD_SETS - 1).collect()
 }
 
+/// The JSON in a Secret with earlier passwords or certificates. Empty: the group has none.
+pub async fn history(kube: &Kube, secret: &Value) -> Result<String, Error> {
+    match kube.own_secret(secret).await {
+        Ok(kept) => Ok(kept.and_then(|kept| text(&kept, resources::HISTORY)).unwrap_or_default()),
+        // The Secret belongs to another owner. Storing the history reports that.
+        Err(Error::NameTaken(_)) => Ok(String::new()),
+        // The Secret may exist. An operator that went on without it would overwrite it.
+        Err(error) => Err(error),
+    }
+}
+
 /// The sets that another operator has stored, the newest first.
 pub async fn read(kube: &Kube, group: &Group) -> Result<Vec<OwnPasswords>, Error> {
-    let kept = match kube.own_secret(&resources::operator_history(group, "")).await {
-        // [`store`] reports that.
-        Err(Error::NameTaken(_)) => None,
-        other => other?,
-    };
-    let json = kept.and_then(|it| text(&it, resources::HISTORY)).unwrap_or_default();
+    let json = history(kube, &resources::operator_history(group, "")).await?;
     let all: Vec<StoredPasswords> = serde_json::from_str(&json).unwrap_or_default();
     let set = |(look, act, admin): StoredPasswords| OwnPasswords {
         look: Secret::new(look),
@@ -55,8 +63,8 @@ pub async fn store(
     group: &Group,
     all: impl Iterator<Item = &OwnPasswords>,
 ) -> Result<(), Error> {
-    let sets =
-        all.map(|it| (it.look.reveal(), it.act.reveal(), it.admin.as_ref().map(Secret::reveal)));
+    let sets = all
+        .map(|set| (set.look.reveal(), set.act.reveal(), set.admin.as_ref().map(Secret::reveal)));
     let json = serde_json::to_string(&sets.collect::<Vec<_>>())?;
     kube.apply(&resources::operator_history(group, &json)).await
 }

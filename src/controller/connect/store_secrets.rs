@@ -58,18 +58,14 @@ impl StoreSecrets {
                     true => String::new(),
                     false => format!("; for a {SAS_TOKEN}, set provider: AzureBlob in the store"),
                 };
-                Message::with_remedy(
-                    why,
-                    format!("give it the {noun} {}{other}", keys.join(" and ")),
-                )
+                let keys = keys.join(" and ");
+                Message::with_remedy(why, format!("give it the {noun} {keys}{other}"))
             };
-            let bundle = found.map(|(secret, _)| {
-                secret
-                    .get(STORE_AUTHORITIES)
-                    .map(|file| text::certificates(file))
-                    .unwrap_or_default()
+            let authorities = found.map_err(remedy).and_then(|(secret, _)| {
+                let bundle = secret.get(STORE_AUTHORITIES).map(|file| text::certificates(file));
+                certificates(name, &bundle.unwrap_or_default())
             });
-            match bundle.map_err(remedy).and_then(|bundle| certificates(name, &bundle)) {
+            match authorities {
                 Ok(certificates) => {
                     self.wrong.remove(name);
                     self.authorities.insert(name.clone(), certificates);

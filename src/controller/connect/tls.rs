@@ -118,8 +118,9 @@ pub fn outside_hosts(secret: &Data, namespace: &str, groups: &[&str]) -> Option<
     let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
     let certificate = pem.parse_x509().ok()?;
     let names = certificate.subject_alternative_name().ok()??.value.general_names.iter();
+    let is_inside = |host: &str| groups.iter().any(|group| is_of(group, namespace, host));
     let hosts = names.filter_map(|name| match name {
-        GeneralName::DNSName(host) if groups.iter().any(|it| is_of(it, namespace, host)) => None,
+        GeneralName::DNSName(host) if is_inside(host) => None,
         GeneralName::DNSName(host) => Some(host.replacen('*', "any", 1)),
         GeneralName::IPAddress(bytes) => {
             let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);

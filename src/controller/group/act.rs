@@ -173,7 +173,7 @@ pub async fn execute(
     if !observation.group.failover_only {
         state.update.remember(&observation, state.spec.group());
     }
-    let is_electing = stored::record_of(&writes.object).is_some_and(|it| it.is_under_way());
+    let is_electing = stored::record_of(&writes.object).is_some_and(|record| record.is_under_way());
     Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
 }
 
@@ -251,22 +251,22 @@ impl Actor<'_> {
         }
         let status = self.writes.object.status.as_ref();
         if !credentials.lacks_own_secret {
-            let stored = status.and_then(|it| it.objects_checksum.as_ref());
+            let stored = status.and_then(|status| status.objects_checksum.as_ref());
             applied.take_over(self.shared, self.observation, stored, spec.group());
         }
         if has_drifted || applied.is_due(self.observation) {
             // During a rolling update, a StatefulSet may have to keep the previous pod settings. So
             // nothing is applied until those settings have been read from its annotation.
-            if !update.has_recalled() {
+            if !update.has_recalled {
                 failures.applied(Some("the previous pod settings are not known yet".into()));
                 return None;
             }
             failures.applied(applied.apply(self.shared, self.observation, spec.group()).await);
-            if applied.refusal().is_none() {
+            if applied.refusal.is_none() {
                 credentials.expire();
             }
         }
-        applied.refusal().cloned()
+        applied.refusal.clone()
     }
 }
 
@@ -300,7 +300,7 @@ impl Executor for Actor<'_> {
             let is_script =
                 |step: &Step| matches!(step, Step::Managed { change, .. } if change.is_script());
             return !change.is_script()
-                || !self.state.in_flight.running.iter().any(|it| is_script(&it.step));
+                || !self.state.in_flight.running.iter().any(|running| is_script(&running.step));
         }
         // `EndWriters` kills client sessions, and must run right after a stage's logon trigger is
         // set. It does not wait for a fresh probe, because probes do not show sessions.
@@ -308,15 +308,14 @@ impl Executor for Actor<'_> {
             return true;
         }
         let Some(replica) = step.instance() else { return true };
+        let observed = self.observation.replicas.get(replica);
         // A busy instance's last full probe may predate the last statement sent to it, and a stale
         // probe must not cause that statement to be repeated. The plan's independent steps (`Lane`)
         // ignore statements sent earlier in this reconcile. Otherwise one statement that keeps
         // failing would block them for ever.
         let has_old_facts = match position {
             StepPosition::Chain => self.state.probes.is_outdated(replica),
-            StepPosition::Lane => {
-                self.observation.replicas.get(replica).is_some_and(|it| it.probe_is_outdated)
-            }
+            StepPosition::Lane => observed.is_some_and(|replica| replica.probe_is_outdated),
         };
         let is_outdated = has_old_facts && !shows_early(step);
         // A recent join is normally not repeated. But if the replica is not a member of the
@@ -332,29 +331,26 @@ impl Executor for Actor<'_> {
         let Some(replica) = step.instance() else {
             return Err(Error::Retry("not a SQL Server step".into()));
         };
+        let mut instances = self.instances.clone();
         if let Step::Managed { change, .. } = step {
             self.state.readers.managed.sending(replica, change);
-            let mut instances = self.instances.clone();
             if change.is_script() {
                 instances.servers = instances.servers.separate().into();
             }
-            return Ok((instances, self.statements(step, replica)?));
-        }
-        if let Step::TrimHistory { .. } = step {
+        } else if let Step::TrimHistory { .. } = step {
             self.state.readers.backup_history.sending(replica);
-            let servers = self.instances.servers.separate().into();
-            let instances = Instances { servers, ..self.instances.clone() };
-            return Ok((instances, self.statements(step, replica)?));
+            instances.servers = instances.servers.separate().into();
+        } else {
+            self.state.touched(replica);
+            // The event about dropping a database copy is emitted before the statement is sent,
+            // because the statement's response may be lost.
+            if let Some(proof) = step.proof()
+                && !self.state.failures.has(step)
+            {
+                self.writes.announce(Reason::CopyDropped, &proof.in_words(replica));
+            }
         }
-        self.state.touched(replica);
-        // The event about dropping a database copy is emitted before the statement is sent, because
-        // the statement's response may be lost.
-        if let Some(proof) = step.proof()
-            && !self.state.failures.has(step)
-        {
-            self.writes.announce(Reason::CopyDropped, &proof.in_words(replica));
-        }
-        Ok((self.instances.clone(), self.statements(step, replica)?))
+        Ok((instances, self.statements(step, replica)?))
     }
 
     async fn write(&mut self, steps: &[&Step]) -> Vec<Result<(), k8s::Error>> {
@@ -383,7 +379,7 @@ impl Executor for Actor<'_> {
             // The next decision has to know that a request is finished, and where clients are led.
             Step::UpdateFailoverStatus { finished: Some(_), .. } | Step::Route(_) => None,
             Step::WriteConnectionSecret(name) => {
-                let writer = self.state.readers.connection_secrets.writer()?;
+                let writer = self.state.readers.connection_secrets.writer.clone()?;
                 let new_password = resources::password(&(self.shared.random)());
                 Some(async move { writer.write(&name, &new_password).await }.boxed())
             }

@@ -30,7 +30,9 @@ pub struct Applied {
     group: Option<Arc<Group>>,
     /// Consecutive attempts after which a Kubernetes object was still refused or missing.
     tries: Option<Tries>,
-    refusal: Option<(Reason, Message)>,
+    /// The reason and message for a new group whose Kubernetes objects cannot be created. Always
+    /// `None` for a group that has already served clients, which keeps running.
+    pub refusal: Option<(Reason, Message)>,
     /// The status message about a volume claim that does not exist yet.
     missing: Option<String>,
     /// The [`objects::checksum`] of the group's Kubernetes objects, taken just before they were
@@ -62,7 +64,7 @@ impl Applied {
     pub fn is_due(&self, observation: &Observation) -> bool {
         // Retries are postponed during an election: clients cannot write until it ends, and an
         // admission webhook may take seconds to refuse the same object again.
-        let is_electing = observation.record.as_ref().is_some_and(|it| it.is_under_way());
+        let is_electing = observation.record.as_ref().is_some_and(|record| record.is_under_way());
         let may_retry = !is_electing || observation.election_age >= SLOW_ELECTION_THRESHOLD;
         self.fingerprint != Some(objects::fingerprint(observation))
             || self.is_retry_due() && may_retry
@@ -85,12 +87,6 @@ impl Applied {
         self.fingerprint = None;
     }
 
-    /// The reason and message for a new group whose Kubernetes objects cannot be created. Always
-    /// `None` for a group that has already served clients, which keeps running.
-    pub fn refusal(&self) -> Option<&(Reason, Message)> {
-        self.refusal.as_ref()
-    }
-
     /// Creates and updates the group's Kubernetes objects. Returns an error message if one of them
     /// was refused, or a volume claim has been missing for too long.
     pub async fn apply(
@@ -102,15 +98,7 @@ impl Applied {
         let wanted = Some(objects::fingerprint(observation));
         let checksum = objects::checksum(shared, observation);
         let mut undone = Vec::new();
-        let mut outcome = objects::apply(
-            &shared.kube,
-            observation,
-            &shared.namespace,
-            &*shared.random,
-            &shared.keys,
-            &mut undone,
-        )
-        .await;
+        let mut outcome = objects::apply(shared, observation, &mut undone).await;
         let pods = &observation.group.pods;
         let has_metadata = self.group.as_ref().is_some_and(|applied| {
             applied.pods.labels == pods.labels && applied.pods.annotations == pods.annotations

@@ -5,7 +5,7 @@ use crate::{
     controller::watch::versions::state_of,
     decide::{Observation, desired, observation::VersionState, versions},
     k8s::{Error, Kube},
-    model::Group,
+    model::{Group, GroupName, ReplicaName},
     resources,
 };
 use serde_json::Value;
@@ -42,9 +42,19 @@ pub async fn take_name(kube: &Kube, observation: &Observation, group: &Group) ->
     if live.as_ref().map_or(VersionState::Deleted, state_of) != holder.state {
         return Err(Error::Retry(format!("AvailabilityGroup {} has changed", holder.name)));
     }
-    let services = resources::client_services(group, name);
-    for (service, patch) in services.iter().zip(resources::hand_over(group, name, None)) {
-        kube.hand_over(service, patch, holder.name.as_str()).await?;
+    hand_over(kube, name, (&holder.name, group), None).await
+}
+
+/// Gives the Services of this `spec.traffic.database` to a group.
+pub async fn hand_over(
+    kube: &Kube,
+    name: &GroupName,
+    (from, to): (&GroupName, &Group),
+    writers: Option<&ReplicaName>,
+) -> Result<(), Error> {
+    let services = resources::client_services(to, name);
+    for (service, patch) in services.iter().zip(resources::hand_over(to, name, writers)) {
+        kube.hand_over(service, patch, from.as_str()).await?;
     }
     Ok(())
 }

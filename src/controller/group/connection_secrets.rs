@@ -9,7 +9,7 @@ use crate::{
     controller::{
         connect::{access::SECRET_READ_INTERVAL, instances::Access},
         readers::{ReadContext, Reader},
-        runtime::background::{Background, QUERY_WAIT_TIMEOUT},
+        runtime::background::{Background, MINIMAL_WAIT_TIMEOUT, QUERY_WAIT_TIMEOUT},
         shared::Shared,
     },
     decide::{desired, role, versions},
@@ -41,7 +41,7 @@ pub struct ConnectionSecrets {
     /// these inputs.
     outdated: Background<BTreeSet<String>>,
     /// Writes the outdated connection Secrets in this reconcile. `None`: no Secret is outdated.
-    writer: Option<Arc<SecretWriter>>,
+    pub writer: Option<Arc<SecretWriter>>,
 }
 
 impl Reader for ConnectionSecrets {
@@ -52,7 +52,8 @@ impl Reader for ConnectionSecrets {
     async fn read(&mut self, context: ReadContext<'_>) {
         let ReadContext { observation, shared, object, instances, snapshot, .. } = context;
         let group = &instances.group;
-        let stored = || object.status.iter().flat_map(|it| it.connection_secrets.clone()).collect();
+        let stored =
+            || object.status.iter().flat_map(|status| status.connection_secrets.clone()).collect();
         let known = self.known.get_or_insert_with(stored);
         known.extend(listed(group).map(|(_, secret)| secret.name.clone()));
         observation.connection_secrets.clone_from(known);
@@ -72,7 +73,7 @@ impl Reader for ConnectionSecrets {
 
         let services = desired::traffic_name(observation).unwrap_or(&group.name).clone();
         let authorities = access.trust.authorities(&snapshot.pods);
-        let stored = observation.primary().and_then(|it| it.stored.passwords.as_deref());
+        let stored = observation.primary().and_then(|facts| facts.stored.passwords.as_deref());
         let accepted: BTreeSet<_> =
             up_to_date(&access.version, stored).into_iter().filter_map(login_of).collect();
         let is_restoring_stage =
@@ -80,7 +81,7 @@ impl Reader for ConnectionSecrets {
         let has_users =
             has_users(object) && !versions::withholds_services(observation) && !is_restoring_stage;
         let is_stage = desired::awaits_upgrade(observation)
-            || object.status.as_ref().is_some_and(|it| it.role == Some(GroupRole::Stage));
+            || object.status.as_ref().is_some_and(|status| status.role == Some(GroupRole::Stage));
         // A restore has yet to show whether this group gets the Services of the database's name. An
         // application that started now would keep the host of the group's own.
         let lacks_host = group.database_name().is_some()
@@ -112,13 +113,11 @@ impl Reader for ConnectionSecrets {
             })
         });
         let compare = || Arc::clone(&writer).outdated();
-        if context.is_steady {
-            self.outdated.ask_and_wait(SECRET_READ_INTERVAL, QUERY_WAIT_TIMEOUT, compare).await;
-        } else {
-            self.outdated.ask(SECRET_READ_INTERVAL, compare).await;
-        }
+        let timeout = if context.is_steady { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
+        self.outdated.ask_and_wait(SECRET_READ_INTERVAL, timeout, compare).await;
         if self.outdated.get().is_none() || lacks_host {
-            observation.upkeep.unread_secrets.extend(listed(group).map(|(_, it)| it.name.clone()));
+            let names = listed(group).map(|(_, secret)| secret.name.clone());
+            observation.upkeep.unread_secrets.extend(names);
         }
         if let Some(outdated) = self.outdated.get().filter(|names| !names.is_empty()) {
             observation.upkeep.outdated_secrets.clone_from(outdated);
@@ -128,11 +127,6 @@ impl Reader for ConnectionSecrets {
 }
 
 impl ConnectionSecrets {
-    /// The writer for outdated connection Secrets. `None`: no Secret is outdated.
-    pub fn writer(&self) -> Option<Arc<SecretWriter>> {
-        self.writer.clone()
-    }
-
     pub fn written(&mut self, name: &str) {
         if let Some(outdated) = self.outdated.get_mut() {
             outdated.remove(name);
@@ -176,8 +170,9 @@ fn unused(shared: &Shared, group: &Group, known: &mut BTreeSet<String>) -> BTree
 /// writes it.
 fn has_users(object: &AvailabilityGroup) -> bool {
     let status = object.status.as_ref();
-    let has_data = status.is_some_and(|it| it.databases.iter().any(|database| database.known));
-    !matches!(status.and_then(|it| it.role), Some(GroupRole::Stage | GroupRole::Retired))
+    let has_data =
+        status.is_some_and(|status| status.databases.iter().any(|database| database.known));
+    !matches!(status.and_then(|status| status.role), Some(GroupRole::Stage | GroupRole::Retired))
         && (has_data || object.spec.stage_of.is_none())
 }
 
@@ -195,29 +190,24 @@ struct GroupBeside {
 
 fn groups_beside(shared: &Shared, group: &Group) -> Vec<GroupBeside> {
     let all = shared.stores.groups.within(&group.namespace, |_| true);
-    let beside = all.iter().filter_map(|it| it.parse()).map(|guarded| {
+    let beside = all.iter().filter_map(|watched| watched.parse()).map(|guarded| {
         let object = guarded.0.as_ref().ok();
-        let secrets = object.iter().flat_map(|it| &it.spec.logins).flat_map(|login| {
-            login
-                .password_secret
-                .iter()
-                .map(|it| it.name.clone())
-                .chain(login.connection_secret.clone())
-        });
-        let logins = object.iter().flat_map(|it| &it.spec.logins);
+        let logins = object.iter().flat_map(|object| &object.spec.logins);
+        let passwords =
+            logins.clone().filter_map(|login| Some(login.password_secret.as_ref()?.name.clone()));
         let connections = logins.clone().filter_map(|login| login.connection_secret.clone());
         let generated = logins.filter(|login| login.password_secret.is_none());
         GroupBeside {
+            secrets: passwords.chain(connections.clone()).collect(),
             connections: connections.collect(),
             generated: generated
                 .filter_map(|login| Some((login.name.clone(), login.connection_secret.clone()?)))
                 .collect(),
             name: guarded.name_any(),
             has_users: object.is_none_or(has_users),
-            secrets: secrets.collect(),
         }
     });
-    beside.filter(|it| it.name != group.name.as_str()).collect()
+    beside.filter(|other| other.name != group.name.as_str()).collect()
 }
 
 pub struct SecretWriter {
@@ -297,16 +287,18 @@ impl SecretWriter {
         live: Option<&Secret>,
     ) -> Result<Option<String>, Error> {
         let stage_of = self.group.stage_of.as_ref().filter(|_| self.is_stage);
-        let production = stage_of
-            .and_then(|stage_of| self.groups.iter().find(|it| it.name == stage_of.group.as_str()));
-        let name = production.and_then(|it| it.generated.get(login.name.as_str()));
+        let production = stage_of.and_then(|stage_of| {
+            self.groups.iter().find(|other| other.name == stage_of.group.as_str())
+        });
+        let name = production.and_then(|other| other.generated.get(login.name.as_str()));
         let is_own = login.password_secret.0 == secret.name;
         let Some(name) = name.filter(|name| is_own && **name != secret.name) else {
             return Ok(None);
         };
         let its = self.kube.get::<Secret>(&self.group.namespace, name).await?;
         let password = its.as_ref().and_then(connection::password_in_strings);
-        Ok(password.filter(|it| live.and_then(|live| text_of(live, PASSWORD)) != Some(it)))
+        Ok(password
+            .filter(|password| live.and_then(|live| text_of(live, PASSWORD)) != Some(password)))
     }
 
     /// A group that only holds the Services of a new name until its upgrade switches puts that name
@@ -374,12 +366,12 @@ impl SecretWriter {
         }
         let secret =
             &ConnectionSecret { database: self.database(login, secret, live), ..secret.clone() };
-        let present = live.and_then(|it| it.data.as_ref()?.get(PASSWORD));
-        let present = present.map(|it| str::from_utf8(&it.0)).transpose().map_err(|_| {
+        let present = live.and_then(|live| live.data.as_ref()?.get(PASSWORD));
+        let present = present.map(|bytes| str::from_utf8(&bytes.0)).transpose().map_err(|_| {
             Error::Refused(format!("the password in Secret {} is not UTF-8 text", secret.name))
         })?;
-        let present = present.filter(|it| !it.is_empty());
-        let given = self.access.logins.get(&login.name).map(|it| it.reveal());
+        let present = present.filter(|password| !password.is_empty());
+        let given = self.access.logins.get(&login.name).map(|password| password.reveal());
         let is_accepted = self.accepted.contains(&login.name);
         let with = |password: &str| self.content(login, secret, live, password);
         // The Secret keeps the old password until the primary has accepted the new one, because SQL
@@ -412,7 +404,7 @@ impl SecretWriter {
         if live.type_.as_deref() != Some(connection::TYPE) {
             return Err(not_ours(&name));
         }
-        match self.groups.iter().find(|it| it.name == *owner) {
+        match self.groups.iter().find(|other| other.name == *owner) {
             None => Ok(self.has_users || owner == self.group.name.as_str()),
             Some(other) if other.has_users && self.has_users && other.secrets.contains(&name) => {
                 Err(Error::Refused(format!(

@@ -6,10 +6,7 @@
 
 use super::{certificates, client_services, rollout, volumes};
 use crate::{
-    controller::{
-        runtime::keys::{Keys, Random},
-        shared::Shared,
-    },
+    controller::shared::Shared,
     decide::{Observation, backup::recoverable::paused, desired, versions},
     k8s::{Error, Kube, text, with_selector},
     model::{Group, ReplicaName, claim, name::hash},
@@ -29,24 +26,22 @@ pub struct Volumes {
 /// Applies all Kubernetes objects of a group. Once the group has served clients, an object that the
 /// API server refuses blocks only the objects that depend on it.
 ///
-/// Replicas keep their pods until they have left the group. `operator` is the namespace in which
-/// Quorate runs. `undone` collects the names of Kubernetes objects whose manual edits were
-/// reverted.
+/// Replicas keep their pods until they have left the group. `undone` collects the names of
+/// Kubernetes objects whose manual edits were reverted.
 pub async fn apply(
-    kube: &Kube,
+    shared: &Shared,
     observation: &Observation,
-    operator: &str,
-    random: &Random,
-    keys: &Keys,
     undone: &mut Vec<String>,
 ) -> Result<Volumes, Error> {
+    let Shared { kube, random, .. } = shared;
     let group = &*desired::for_objects(observation);
     let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
     let for_clients = client_services::wanted(observation, group);
     if group.failover_only {
-        let is_withheld =
-            |it: &Value| for_clients.contains(it) && versions::withholds_services(observation);
-        for service in resources::services(group).into_iter().filter(|it| !is_withheld(it)) {
+        for service in resources::services(group) {
+            if for_clients.contains(&service) && versions::withholds_services(observation) {
+                continue;
+            }
             let selector = resources::first_selector(group, &service);
             kube.create_if_absent(&with_selector(service, Some(&selector))).await?;
         }
@@ -55,13 +50,7 @@ pub async fn apply(
     }
     let mut first_refusal = None;
     let mut go_on = |outcome: Result<(), Error>| match outcome {
-        Err(
-            error @ (Error::Refused(_)
-            | Error::CannotSign(_)
-            | Error::NameTaken(_)
-            | Error::OwnedBy(..)
-            | Error::StorageChanged(_)),
-        ) if observation.has_served() => {
+        Err(error) if error.is_refusal() && observation.has_served() => {
             first_refusal.get_or_insert(error);
             Ok(())
         }
@@ -78,11 +67,11 @@ pub async fn apply(
     }
     go_on(kube.apply_over_edits(&resources::disruption_budget(group), undone).await)?;
     // No pod of a new group runs without its policy.
-    go_on(match resources::network_policy(group, operator) {
+    go_on(match resources::network_policy(group, &shared.namespace) {
         Some(policy) => kube.apply_over_edits(&policy, undone).await,
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
-    go_on(pods(kube, observation, random, keys, undone).await)?;
+    go_on(pods(shared, observation, undone).await)?;
     let mut volumes = Volumes::default();
     let mut refused = Vec::new();
     for claim in claim::all(group) {
@@ -94,9 +83,9 @@ pub async fn apply(
             other => volumes.missing = other?.or(volumes.missing),
         }
     }
-    refused.extend(
-        backup_pod(kube, observation, random, undone).await.err().map(|error| error.to_string()),
-    );
+    if let Err(error) = backup_pod(shared, observation, undone).await {
+        refused.push(error.to_string());
+    }
     volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
     first_refusal.map_or(Ok(volumes), Err)
 }
@@ -117,32 +106,27 @@ fn services(observation: &Observation, group: &Group) -> Vec<Value> {
 }
 
 /// A stage that takes over production's clients begins with production's generated password.
-async fn admin_secret(
-    kube: &Kube,
-    observation: &Observation,
-    random: &Random,
-) -> Result<Value, Error> {
+async fn admin_secret(shared: &Shared, observation: &Observation) -> Result<Value, Error> {
     let group = &observation.group;
     let mut password = None;
     if let Some(production) = desired::inherits_password_from(observation) {
-        let secret = kube.secret(&group.namespace, &production.admin_secret()).await?;
+        let secret = shared.kube.secret(&group.namespace, &production.admin_secret()).await?;
         password = secret.and_then(|secret| text(&secret, resources::PASSWORD));
     }
-    Ok(resources::admin_secret(group, password, &random()))
+    Ok(resources::admin_secret(group, password, &(shared.random)()))
 }
 
 /// Applies the Secrets that the pods mount, and then the StatefulSets.
 async fn pods(
-    kube: &Kube,
+    shared: &Shared,
     observation: &Observation,
-    random: &Random,
-    keys: &Keys,
     undone: &mut Vec<String>,
 ) -> Result<(), Error> {
+    let Shared { kube, keys, .. } = shared;
     let group = &*desired::for_objects(observation);
     let members = &observation.replicas.keys().cloned().collect();
     if group.pods.admin_generated {
-        kube.create_if_absent(&admin_secret(kube, observation, random).await?).await?;
+        kube.create_if_absent(&admin_secret(shared, observation).await?).await?;
     } else {
         // The result is unused. The read fails if `spec.adminSecret` names a Secret that the group
         // may not use, which keeps that Secret out of the pods.
@@ -171,11 +155,11 @@ async fn pods(
 }
 
 async fn backup_pod(
-    kube: &Kube,
+    shared: &Shared,
     observation: &Observation,
-    random: &Random,
     undone: &mut Vec<String>,
 ) -> Result<(), Error> {
+    let Shared { kube, random, .. } = shared;
     let group = &*desired::for_objects(observation);
     let Some(backup) = &group.backups.backup else {
         kube.remove(&resources::backup::unwanted_deployment(group)).await?;
@@ -242,6 +226,7 @@ pub fn fingerprint(observation: &Observation) -> String {
 pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
     let group = &*desired::for_objects(observation);
     let live = shared.stores.versions_of(&(group.namespace.clone(), group.name.to_string()))?;
+    let backup = group.backups.backup.as_ref();
     // Quorate's version is included, because another version may generate different Kubernetes
     // objects from the same spec.
     let wanted = json!([
@@ -251,7 +236,7 @@ pub fn checksum(shared: &Shared, observation: &Observation) -> Option<String> {
         resources::disruption_budget(group),
         resources::network_policy(group, &shared.namespace),
         rollout::stateful_sets(observation, group),
-        group.backups.backup.as_ref().map(|it| resources::backup::deployment(group, it, true)),
+        backup.map(|backup| resources::backup::deployment(group, backup, true)),
     ]);
     Some(hash(&format!("{wanted}{live}")))
 }

@@ -8,7 +8,10 @@
 
 use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
 use crate::{
-    api::{AvailabilityGroup, Failover, condition::is_true, v1alpha1::FailoverRequestMode},
+    api::{
+        AvailabilityGroup, Failover, GroupRequest as _, condition::is_true,
+        v1alpha1::FailoverRequestMode,
+    },
     controller::{
         backup,
         connect::{credentials::Urgency, instances::Instances},
@@ -45,7 +48,7 @@ pub struct Observed {
 pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Observed, Undecided> {
     let watched = watched_object(shared, key, state).await?;
     // It is read before the probes, so that they are no older than the request.
-    let refresh = shared.stores.groups.get(&key.0, &key.1).and_then(|it| it.refresh.clone());
+    let refresh = shared.stores.groups.get(&key.0, &key.1).and_then(|group| group.refresh.clone());
     answers::collect(shared, state).await;
     let (mut instances, mut snapshot) = connect(shared, &watched, state).await?;
     // Unless the group is idle, the `AvailabilityGroup` is reread from the API server, because the
@@ -136,14 +139,8 @@ async fn spec(
 ) -> Option<Arc<Group>> {
     state.spec.read(shared, object);
     let Some(group) = state.spec.group() else {
-        stalled::refused(
-            shared,
-            object,
-            Reason::InvalidSpec,
-            state.spec.error()?,
-            &mut state.errors,
-        )
-        .await;
+        let why = state.spec.error.as_ref()?;
+        stalled::refused(shared, object, Reason::InvalidSpec, why, &mut state.errors).await;
         return None;
     };
     state.update.recall(shared, group, &mut state.failures).await;
@@ -200,7 +197,7 @@ fn first_facts(
     let replicas = replicas::all(shared, object, group, snapshot, state);
     let mut observation = Observation {
         at: wall.as_millisecond(),
-        created: object.creation_timestamp().map(|it| it.0),
+        created: object.creation_timestamp().map(|time| time.0),
         record: stored::record_of(object),
         upgrade: stored::upgrade_of(object),
         other_versions: watch::versions::others(&shared.stores, group),
@@ -226,7 +223,7 @@ fn first_facts(
         pending_volume: state.applied.pending_volume(),
         postponed: state.applied.is_postponed(object, group),
         unready: unready(object, state.last_status.get().or(status)),
-        spec_error: state.spec.error().map(Into::into),
+        spec_error: state.spec.error.clone(),
         ..Observation::new((**group).clone())
     };
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
@@ -244,9 +241,10 @@ fn first_facts(
 /// The reason of condition Ready, unless that is True for the present spec.
 fn unready(object: &AvailabilityGroup, status: Before<'_>) -> Option<String> {
     let ready = condition_of(status, ConditionType::Ready);
-    let holds =
-        ready.is_some_and(|it| is_true(it) && it.observed_generation == object.metadata.generation);
-    (!holds).then(|| ready.map(|it| it.reason.clone()).unwrap_or_default())
+    let holds = ready.is_some_and(|ready| {
+        is_true(ready) && ready.observed_generation == object.metadata.generation
+    });
+    (!holds).then(|| ready.map(|ready| ready.reason.clone()).unwrap_or_default())
 }
 
 async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State) {
@@ -299,9 +297,6 @@ fn request_of(request: &Failover, wall: Timestamp) -> Request {
         immediate: spec.immediate.unwrap_or_default(),
         expired: age_seconds(request, wall) > request.expires_after_seconds(),
         epoch: request.status.as_ref().and_then(|status| status.epoch?.try_into().ok()),
-        message: request
-            .status
-            .as_ref()
-            .and_then(|status| Some(status.conditions.first()?.message.clone())),
+        message: request.conditions().first().map(|condition| condition.message.clone()),
     }
 }

@@ -101,7 +101,7 @@ async fn tell<K: GroupRequest, S: Serialize>(
 ) {
     let all = requests.within(&group.namespace().unwrap_or_default(), |_| true);
     for request in all.iter().filter_map(|guarded| unfinished(guarded)) {
-        let is_told = request.conditions().first().is_some_and(|it| it.message == message);
+        let is_told = request.conditions().first().is_some_and(|first| first.message == message);
         if request.group_name() == group.name_any()
             && !is_told
             && let Err(error) = shared.kube.answer(request, &status(request)).await

@@ -19,10 +19,12 @@ use crate::{
         twin,
     },
     decide::{
-        self, Observation, Reason, Step, reason::Effect, reason::Severity, report, saved,
+        self, Observation, Reason, Step,
+        reason::{Effect, Severity},
+        report, saved,
         timing::BUSY_POLL_INTERVAL,
     },
-    model::{ReplicaName, condition::ConditionType},
+    model::{Group, ReplicaName, condition::ConditionType},
 };
 
 use std::time::Duration;
@@ -164,12 +166,9 @@ fn announce_others(
 /// Sends an event for each warning that the previous status did not have.
 fn announce_warnings(status: &AvailabilityGroupStatus, before: Before<'_>, writes: &KubeWriter) {
     let known = before.map(|status| status.warnings.as_slice()).unwrap_or_default();
-    for warning in status
-        .warnings
-        .iter()
-        .filter(|warning| !known.iter().any(|old| old.reason == warning.reason))
-    {
-        if let Ok(reason) = warning.reason.parse() {
+    for warning in &status.warnings {
+        let is_new = !known.iter().any(|old| old.reason == warning.reason);
+        if is_new && let Ok(reason) = warning.reason.parse() {
             writes.announce(reason, &warning.message);
         }
     }
@@ -182,14 +181,11 @@ fn store_observation(shared: &Shared, observation: &Observation, blocked: bool) 
     if !blocked && !tracing::enabled!(tracing::Level::DEBUG) {
         return;
     }
+    let Group { namespace, name, .. } = &observation.group;
     let json = saved::write(observation);
-    tracing::debug!(group = %observation.group.name, namespace = observation.group.namespace, observation = json);
+    tracing::debug!(group = %name, namespace, observation = json);
     if blocked {
-        shared.health.store_observation(
-            &observation.group.namespace,
-            observation.group.name.as_str(),
-            json,
-        );
+        shared.health.store_observation(namespace, name.as_str(), json);
     }
 }
 

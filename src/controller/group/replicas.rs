@@ -24,7 +24,7 @@ pub fn all(
     let mut replicas = BTreeMap::new();
     for (name, mode) in state.probes.replicas(group, stored::record_of(object).as_ref()) {
         let set = shared.stores.set(&group.namespace, &group.name.stateful_set(mode));
-        let restarted_at = set.as_ref().and_then(|it| it.restarted_at.as_deref());
+        let restarted_at = set.as_ref().and_then(|set| set.restarted_at.as_deref());
         let pod = snapshot.pods.get(&name).map(|pod| PodFacts {
             awaits_restart: restarted_at.is_some_and(|at| is_from_before(pod, at)),
             ..pod_facts(shared, &name, pod, state)
@@ -39,7 +39,7 @@ pub fn all(
         };
         replicas.insert(name, replica);
     }
-    state.update.compare(&mut replicas, group, state.spec.revisions());
+    state.update.compare(&mut replicas, group, &state.spec.revisions);
     replicas
 }
 

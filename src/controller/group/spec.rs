@@ -25,47 +25,30 @@ pub fn desired(shared: &Shared, object: &AvailabilityGroup, last_valid: Option<&
 #[derive(Default)]
 pub struct Spec {
     group: Option<Arc<Group>>,
-    revisions: BTreeMap<Mode, String>,
-    last_valid: Option<String>,
-    error: Option<String>,
+    /// The revision (a hash) of the pod settings that the spec asks for, by replica mode. See
+    /// [`crate::resources::revision`].
+    pub revisions: BTreeMap<Mode, String>,
+    pub last_valid: Option<String>,
+    /// Why the group's spec is invalid. `None`: the spec is valid.
+    pub error: Option<String>,
 }
 
 impl Spec {
-    /// Why the group's spec is invalid. `None`: the spec is valid.
-    pub fn error(&self) -> Option<&str> {
-        self.error.as_deref()
-    }
-
-    pub fn last_valid(&self) -> Option<&String> {
-        self.last_valid.as_ref()
-    }
-
     pub fn group(&self) -> Option<&Arc<Group>> {
         self.group.as_ref()
     }
 
-    /// The revision (a hash) of the pod settings that the spec asks for, by replica mode. See
-    /// [`crate::resources::revision`].
-    pub fn revisions(&self) -> &BTreeMap<Mode, String> {
-        &self.revisions
-    }
-
     /// Parses the group's spec again if its generation has changed.
     pub fn read(&mut self, shared: &Shared, object: &AvailabilityGroup) {
-        if self
-            .group
-            .as_ref()
-            .is_none_or(|group| Some(group.generation) != object.metadata.generation)
-        {
-            let InForce { group, spec, error } =
-                desired(shared, object, self.last_valid.as_deref());
-            self.last_valid = spec;
-            self.error = error;
-            if let Some(group) = group {
-                let authorities =
-                    self.group.as_ref().map(|last| last.pods.store_authorities.clone());
-                self.store(group, authorities.unwrap_or_default());
-            }
+        if self.group().is_some_and(|group| Some(group.generation) == object.metadata.generation) {
+            return;
+        }
+        let InForce { group, spec, error } = desired(shared, object, self.last_valid.as_deref());
+        self.last_valid = spec;
+        self.error = error;
+        if let Some(group) = group {
+            let authorities = self.group().map(|last| last.pods.store_authorities.clone());
+            self.store(group, authorities.unwrap_or_default());
         }
     }
 

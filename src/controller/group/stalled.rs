@@ -26,7 +26,7 @@ pub async fn refused(
     why: &str,
     errors: &mut ErrorEvents,
 ) {
-    let status = status::refused(object, reason, &why.into(), shared.wall());
+    let status = status::refused(object, reason, why, shared.wall());
     show(shared, object, &status.conditions);
     if let Err(error) = shared.kube.status(object, &status).await {
         errors.failed(shared, object, UNWRITTEN, &error);
@@ -60,10 +60,6 @@ pub async fn fault(shared: &Shared, key: &Key, why: &str) {
 /// metrics, which would be stale.
 fn show(shared: &Shared, object: &impl Resource, conditions: &[Condition]) {
     let namespace = object.namespace().unwrap_or_default();
-    let name = object.name_any();
-    shared.health.metrics.group(
-        &namespace,
-        &name,
-        metrics::of_conditions(conditions, shared.wall()),
-    );
+    let samples = metrics::of_conditions(conditions, shared.wall());
+    shared.health.metrics.group(&namespace, &object.name_any(), samples);
 }

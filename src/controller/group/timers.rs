@@ -113,10 +113,8 @@ impl Timers {
             // The voters report a lost primary only after the session timeout. So the time for
             // which the primary was already unreachable is added, up to that timeout.
             let primary = &record.last().primary;
-            let silent_for = observation
-                .replicas
-                .get(primary)
-                .map_or(Duration::ZERO, |replica| replica.silent_for);
+            let replica = observation.replicas.get(primary);
+            let silent_for = replica.map_or(Duration::ZERO, |replica| replica.silent_for);
             let before = probes
                 .unanswered_for(primary)
                 .max(silent_for)
@@ -155,19 +153,15 @@ pub(super) fn since(timer: &mut Option<Instant>, holds: bool, now: Instant) -> D
 /// The election's epoch and the new primary's sequence number, if the candidate has been promoted
 /// but the election is not finished yet.
 fn promoted(observation: &Observation) -> Option<(u64, SequenceNumber)> {
-    let record = observation
-        .record
-        .as_ref()
-        .filter(|record| matches!(record.phase, Phase::Elected { .. }))?;
-    let primary = View { observation, record }.serving()?;
-    Some((record.epoch, primary.number))
+    let view =
+        View::of(observation).filter(|view| matches!(view.record.phase, Phase::Elected { .. }))?;
+    Some((view.record.epoch, view.serving()?.number))
 }
 
 /// Members that follow the primary, but lack a copy of a database or have one that is not
 /// synchronized.
 fn incomplete(observation: &Observation) -> Vec<ReplicaName> {
-    let Some(record) = &observation.record else { return Vec::new() };
-    let view = View { observation, record };
+    let Some(view) = View::of(observation) else { return Vec::new() };
     observation
         .replicas
         .keys()
@@ -179,8 +173,7 @@ fn incomplete(observation: &Observation) -> Vec<ReplicaName> {
 /// Replicas that are reachable members of the group, but do not follow the primary or synchronize
 /// with it yet.
 fn on_their_way(observation: &Observation) -> Vec<ReplicaName> {
-    let Some(record) = &observation.record else { return Vec::new() };
-    let view = View { observation, record };
+    let Some(view) = View::of(observation) else { return Vec::new() };
     let members =
         observation.members().filter(|(name, _, group)| rejoin::is_on_its_way(&view, name, group));
     members.map(|(name, _, _)| name.clone()).collect()

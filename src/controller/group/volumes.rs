@@ -63,7 +63,7 @@ pub async fn check_stop(
     }
     for name in names(observation, replica) {
         let claim = kube.claim(&observation.group.namespace, &name).await?;
-        if claim.is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {
+        if claim.is_some_and(|claim| claim.metadata.deletion_timestamp.is_some()) {
             return Err(Error::Refused(format!(
                 "PVC {name} is being deleted, and would go with the pod"
             )));
@@ -108,7 +108,7 @@ pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
         let templates =
             kube.claim_templates(&group.namespace, &group.name.stateful_set(*mode)).await?;
         let is_unchanged =
-            templates.is_some_and(|all| all.iter().any(|it| it == claim::LOG) == wants_log);
+            templates.is_some_and(|all| all.iter().any(|name| name == claim::LOG) == wants_log);
         for (replica, _) in group.replicas.iter().filter(|(_, own)| *own == mode) {
             let [data, log] = [claim::DATA, claim::LOG].map(|volume| claim::name(volume, replica));
             let has_data = kube.has_claim(&group.namespace, &data, label).await?;
@@ -125,19 +125,14 @@ pub async fn check_claims(kube: &Kube, group: &Group) -> Result<(), Error> {
 }
 
 fn storage_changed(data: &str, log: &str, has_log: bool) -> Message {
-    let (fact, with) = match has_log {
-        true => {
-            (format!("PVC {log} holds transaction logs, but the spec has no storage.log"), "with")
-        }
-        false => {
-            (format!("the spec has storage.log, but PVC {data} has no {log} beside it"), "without")
-        }
+    let cause = match has_log {
+        true => format!("PVC {log} holds transaction logs, but the spec has no storage.log"),
+        false => format!("the spec has storage.log, but PVC {data} has no {log} beside it"),
     };
-    Message::with_remedy(
-        fact,
-        format!(
-            "delete the group, and apply it {with} storage.log; or, if another replica has its \
+    let with = if has_log { "with" } else { "without" };
+    let remedy = format!(
+        "delete the group, and apply it {with} storage.log; or, if another replica has its \
              data, delete {data}"
-        ),
-    )
+    );
+    Message::with_remedy(cause, remedy)
 }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     api::{
-        self, AvailabilityGroup, Backup, Failover,
+        AvailabilityGroup, Backup, Failover, GroupRequest,
         condition::{condition, renew},
         v1alpha1::{FailoverStatus, backup::BackupStatus},
     },
@@ -72,9 +72,7 @@ impl KubeWriter {
     pub async fn record(&mut self, step: &Step) -> Option<Result<(), Error>> {
         let written = match step {
             Step::Record(record) => self.kube.record(&self.object, record).await,
-            Step::SetUpgrade(upgrade) => {
-                self.kube.upgrade(&self.object, &api::upgrade_to_merge(upgrade.as_deref())).await
-            }
+            Step::SetUpgrade(upgrade) => self.kube.upgrade(&self.object, upgrade.as_deref()).await,
             Step::SetHibernation(next) => {
                 self.kube.merge_status(&self.object, json!({ "hibernation": next })).await
             }
@@ -109,24 +107,13 @@ impl KubeWriter {
                     .await
             }
             Step::UpdateFailoverStatus { request, epoch, finished, reason, message } => {
-                let request = self
-                    .requests
-                    .iter()
-                    .find(|failover| failover.metadata.name.as_ref() == Some(request));
-                let Some(request) = request else { return Ok(()) };
-                self.kube
-                    .answer(
-                        request,
-                        &answered(request, *epoch, *finished, *reason, message, self.wall),
-                    )
-                    .await
+                let Some(request) = named(&self.requests, request) else { return Ok(()) };
+                let status = answered(request, *epoch, *finished, *reason, message, self.wall);
+                self.kube.answer(request, &status).await
             }
             Step::DeletePod(replica) => {
-                let uid = observation
-                    .replicas
-                    .get(replica)
-                    .and_then(|replica| replica.pod.uid.as_deref());
-                let Some(uid) = uid else { return Ok(()) };
+                let Some(observed) = observation.replicas.get(replica) else { return Ok(()) };
+                let Some(uid) = &observed.pod.uid else { return Ok(()) };
                 admission::check_successor(&self.kube, observation, replica).await?;
                 volumes::check_stop(&self.kube, observation, replica).await?;
                 let grace = crate::decide::rollout::outdated::grace_seconds(observation, replica);
@@ -174,17 +161,9 @@ impl KubeWriter {
                 self.kube.apply_to_existing(&annotation, manager::RETRY).await.map(drop)
             }
             Step::UpdateBackupStatus { request, outcome, message } => {
-                let request = self
-                    .backups
-                    .iter()
-                    .find(|backup| backup.metadata.name.as_ref() == Some(request));
-                let Some(request) = request else { return Ok(()) };
-                self.kube
-                    .answer(
-                        request,
-                        &answered_backup(request, outcome.as_ref(), message, self.wall),
-                    )
-                    .await?;
+                let Some(request) = named(&self.backups, request) else { return Ok(()) };
+                let status = answered_backup(request, outcome.as_ref(), message, self.wall);
+                self.kube.answer(request, &status).await?;
                 if let Some(JobOutcome::Failed(problem)) = outcome
                     && request.finished()
                 {
@@ -239,7 +218,8 @@ impl KubeWriter {
     ) -> Result<(), Error> {
         let [read_write, primary, twin] = resources::route(group, to, writers(observation));
         let name = group.name.as_str();
-        let own = self.kube.route(&read_write, |owner| owner.is_none_or(|it| it == name)).await;
+        let own =
+            self.kube.route(&read_write, |owner| owner.is_none_or(|owner| owner == name)).await;
         let mut others = Vec::new();
         if let Some(traffic_name) = desired::traffic_name(observation) {
             // A missing Service is not created here. `objects::apply` re-creates it, and also
@@ -270,6 +250,10 @@ impl KubeWriter {
     }
 }
 
+fn named<'a, K: GroupRequest>(requests: &'a [K], name: &String) -> Option<&'a K> {
+    requests.iter().find(|request| request.meta().name.as_ref() == Some(name))
+}
+
 /// Builds the status of a `Failover` object. `epoch` is that of its election. `finished` is `None`
 /// while the failover runs, and then says whether it succeeded.
 pub fn answered(
@@ -280,13 +264,11 @@ pub fn answered(
     message: &str,
     wall: Timestamp,
 ) -> FailoverStatus {
-    let before =
-        request.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let generation = request.metadata.generation.unwrap_or_default();
     let wanted = conditions(finished, reason, message);
     FailoverStatus {
         observed_generation: Some(generation),
-        conditions: renew(before, wanted, generation, wall),
+        conditions: renew(request.conditions(), wanted, generation, wall),
         epoch: epoch.and_then(|epoch| i64::try_from(epoch).ok()),
     }
 }
@@ -299,8 +281,6 @@ pub fn answered_backup(
     message: &str,
     wall: Timestamp,
 ) -> BackupStatus {
-    let before =
-        request.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let generation = request.metadata.generation.unwrap_or_default();
     let (finished, reason, done) = match outcome {
         Some(JobOutcome::Done(done)) => (Some(true), backup::Reason::BackedUp, Some(done)),
@@ -309,20 +289,19 @@ pub fn answered_backup(
         }
         Some(JobOutcome::NothingToRestore) | None => (None, backup::Reason::BackingUp, None),
     };
-    let taken =
-        request.status.clone().filter(|status| status.point_in_time.is_some()).unwrap_or_else(
-            || BackupStatus {
-                point_in_time: done.map(|done| Time(done.moment)),
-                size: done.map(|done| size_in_words(done.bytes)),
-                store: done.and_then(|done| done.place.clone()),
-                line: done.and_then(|done| done.line.clone()),
-                databases: done.and_then(|done| i32::try_from(done.databases?).ok()),
-                ..BackupStatus::default()
-            },
-        );
+    let stored = request.status.clone().filter(|status| status.point_in_time.is_some());
+    let taken = stored.unwrap_or_else(|| BackupStatus {
+        point_in_time: done.map(|done| Time(done.moment)),
+        size: done.map(|done| size_in_words(done.bytes)),
+        store: done.and_then(|done| done.place.clone()),
+        line: done.and_then(|done| done.line.clone()),
+        databases: done.and_then(|done| i32::try_from(done.databases?).ok()),
+        ..BackupStatus::default()
+    });
+    let wanted = conditions(finished, reason, message);
     BackupStatus {
         observed_generation: Some(generation),
-        conditions: renew(before, conditions(finished, reason, message), generation, wall),
+        conditions: renew(request.conditions(), wanted, generation, wall),
         ..taken
     }
 }

@@ -101,19 +101,16 @@ fn parse_script(file: &str, bytes: &[u8]) -> Result<ServerScript, Message> {
     let batches =
         script::batches(file, bytes, &mut script::Variables::default()).map_err(|faults| {
             let place = faults.first().map_or(file, |fault| &fault.place);
-            Message::with_remedy(
-                format!("{place} cannot be read"),
-                "check its quotes, comments and sqlcmd variables",
-            )
+            let remedy = "check its quotes, comments and sqlcmd variables";
+            Message::with_remedy(format!("{place} cannot be read"), remedy)
         })?;
-    if batches.iter().map(|it| it.text.len() * it.times as usize).sum::<usize>() > MAX_SCRIPT_BYTES
+    if batches.iter().map(|batch| batch.text.len() * batch.times as usize).sum::<usize>()
+        > MAX_SCRIPT_BYTES
     {
-        return Err(Message::with_remedy(
-            format!("{file} repeats too much by GO with a count"),
-            "use a loop",
-        ));
+        let cause = format!("{file} repeats too much by GO with a count");
+        return Err(Message::with_remedy(cause, "use a loop"));
     }
-    let repeated = batches.into_iter().flat_map(|it| repeat_n(it.text, it.times as usize));
+    let repeated = batches.into_iter().flat_map(|batch| repeat_n(batch.text, batch.times as usize));
     Ok(Versioned {
         version: Hidden::new(hex(&Sha256::digest(bytes))),
         content: repeated.map(Hidden::new).collect(),
@@ -129,7 +126,7 @@ mod tests {
         let batches = |text: &str| {
             let script = parse_script("a.sql", text.as_bytes())?;
             Ok::<_, Message>(Vec::from_iter(
-                script.content.iter().map(|it| it.reveal().trim().to_owned()),
+                script.content.iter().map(|batch| batch.reveal().trim().to_owned()),
             ))
         };
         for text in [

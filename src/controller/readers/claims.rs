@@ -11,17 +11,14 @@ use crate::{
 pub struct ClaimReader;
 
 impl Reader for ClaimReader {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, failures, shared, .. }: ReadContext<'_>) {
         let group = &observation.group;
         let store = &shared.stores.claims;
         let entry = |claim: &WatchedClaim| (claim.name.clone(), claim.facts.clone());
         let is_stopped = observation.hibernation_phase() == Some(HibernationPhase::AllStopped);
         let of = |name: &str| {
-            let is_its = |it: &WatchedClaim| it.group.as_ref().is_some_and(|(_, own)| own == name);
+            let is_its =
+                |claim: &WatchedClaim| claim.group.as_ref().is_some_and(|(_, own)| own == name);
             store.within(&group.namespace, is_its).iter().map(|claim| entry(claim)).collect()
         };
         if let Some(stage_of) = &group.stage_of {
@@ -32,7 +29,7 @@ impl Reader for ClaimReader {
             let selector = format!("{}={}", resources::GROUP, group.name);
             match shared.kube.claims(&group.namespace, &selector).await {
                 Ok(listed) => {
-                    let claims = listed.into_iter().map(|it| entry(&WatchedClaim::new(it)));
+                    let claims = listed.into_iter().map(|claim| entry(&WatchedClaim::new(claim)));
                     observation.claims = Some(claims.collect());
                 }
                 Err(why) => error = Some(why.to_string()),

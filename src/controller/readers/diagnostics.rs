@@ -55,10 +55,8 @@ impl Reader for Diagnostics {
         })
     }
 
-    async fn read(
-        &mut self,
-        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, instances, .. } = context;
         self.add_to(observation, failures);
         self.follow(observation, instances);
     }
@@ -69,8 +67,8 @@ impl Diagnostics {
         let mut refused = None;
         self.0.retain(|name, check| {
             let replica = observation.replicas.get_mut(name);
-            let Some(replica) =
-                replica.filter(|it| check.process == (it.pod.uid.clone(), it.pod.restarts))
+            let Some(replica) = replica
+                .filter(|replica| check.process == (replica.pod.uid.clone(), replica.pod.restarts))
             else {
                 return false;
             };

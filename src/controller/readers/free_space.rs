@@ -42,20 +42,16 @@ struct SpaceQuestions {
 pub struct FreeSpace(BTreeMap<ReplicaName, Background<ReplicaSpace>>);
 
 impl Reader for FreeSpace {
-    fn is_due(&self) -> bool {
-        false
-    }
-
-    async fn read(
-        &mut self,
-        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, instances, .. } = context;
         let image = &observation.group.pods.image;
-        let awaits_image = |it: &Replica| it.pod.outdated && it.pod.image.as_ref() != Some(image);
+        let awaits_image =
+            |replica: &Replica| replica.pod.outdated && replica.pod.image.as_ref() != Some(image);
         let primary = observation.settled_primary().cloned();
         let is_short = self.fullest().is_some_and(|(_, volume)| volume.free < volume.size / 5);
         let claims = claim::all(&observation.group);
-        let grows = |volume| claims.iter().any(|it| it.volume == volume && it.max_size.is_some());
+        let grows =
+            |volume| claims.iter().any(|claim| claim.volume == volume && claim.max_size.is_some());
         let mut of_primary = None;
         let mut of_update = None;
         self.0.retain(|name, _| observation.replicas.contains_key(name));
@@ -85,7 +81,8 @@ impl Reader for FreeSpace {
                 observation.space.totals.extend(entry(found.size));
             }
             if awaits_image(replica) {
-                observation.update.volumes.extend(space.system.map(|it| (name.clone(), it)));
+                let system = space.system.map(|volume| (name.clone(), volume));
+                observation.update.volumes.extend(system);
                 let unknown = || format!("{name} does not report it; check that 1 GiB is free");
                 of_update =
                     space.error.clone().or(space.system.is_none().then(unknown)).or(of_update);
@@ -103,7 +100,8 @@ impl Reader for FreeSpace {
 
 impl FreeSpace {
     fn fullest(&self) -> Option<(ReplicaName, Volume)> {
-        let all = self.0.iter().filter_map(|(name, it)| Some((name.clone(), it.get()?.fullest?)));
+        let all =
+            self.0.iter().filter_map(|(name, space)| Some((name.clone(), space.get()?.fullest?)));
         all.min_by_key(|(_, volume)| volume.free.saturating_mul(100) / volume.size.max(1))
     }
 }
@@ -130,7 +128,7 @@ async fn ask(
         answer = run(space::VOLUME).await;
         for query in queries.iter().skip(1) {
             let Ok(sets) = &mut answer else { break };
-            sets.push(run(query).await.ok().and_then(|mut it| it.pop()).unwrap_or_default());
+            sets.push(run(query).await.ok().and_then(|mut rows| rows.pop()).unwrap_or_default());
         }
     }
     match answer {

@@ -45,13 +45,13 @@ impl Reader for LateCommitReader {
         }
         let Some(primary) = primary else { return };
         let group = observation.primary().and_then(|facts| facts.group.as_ref());
-        let known = observation.record.as_ref().and_then(|it| it.retirement.as_ref());
+        let known = observation.record.as_ref().and_then(|record| record.retirement.as_ref());
         let question = Question {
             kube: shared.kube.clone(),
             instances: instances.clone(),
             primary: primary.clone(),
-            databases: group.iter().flat_map(|it| it.databases.keys().cloned()).collect(),
-            since: known.map(|it| it.since.clone()),
+            databases: group.iter().flat_map(|group| group.databases.keys().cloned()).collect(),
+            since: known.map(|known| known.since.clone()),
             upgrade: observation.upgrade.clone(),
         };
         let ask = async move || Some(question.ask().await);
@@ -79,7 +79,8 @@ impl Question {
         };
         let asked = LinkQuery { group: &instances.group.name, databases };
         let answer = instances.run(primary, &query(asked.batch())).await;
-        let mut facts = answer.and_then(|it| asked.read(&it)).map_err(|error| error.to_string())?;
+        let mut facts =
+            answer.and_then(|rows| asked.read(&rows)).map_err(|error| error.to_string())?;
         // Without a barrier, the log is read from now on.
         let mut found = LateCommits { late: since.is_empty(), ..LateCommits::default() };
         for database in databases {
@@ -121,15 +122,12 @@ impl Question {
         let Some(claim) = &self.upgrade else { return Ok(Positions::new()) };
         let upgrade = self.kube.get::<RollingUpgrade>(&claim.namespace, &claim.name).await;
         let upgrade = upgrade.map_err(|error| error.to_string())?;
-        let Some(upgrade) = upgrade.filter(|it| it.metadata.uid.as_ref() == Some(&claim.uid))
-        else {
-            return Ok(Positions::new());
-        };
-        let Some(record) = upgrade.status.and_then(|status| status.record) else {
+        let upgrade = upgrade.filter(|upgrade| upgrade.metadata.uid.as_ref() == Some(&claim.uid));
+        let Some(record) = upgrade.and_then(|upgrade| upgrade.status?.record) else {
             return Ok(Positions::new());
         };
         let record: Record = serde_json::from_value(record.into_iter().collect())
             .map_err(|error| format!("the record of RollingUpgrade {}: {error}", claim.name))?;
-        Ok(record.cutover.barrier().map(|it| it.last_commits.clone()).unwrap_or_default())
+        Ok(record.cutover.barrier().map(|barrier| barrier.last_commits.clone()).unwrap_or_default())
     }
 }

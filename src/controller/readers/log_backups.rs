@@ -21,10 +21,8 @@ impl Reader for LogBackups {
         self.answer.is_due(ROUTINE_READ_INTERVAL)
     }
 
-    async fn read(
-        &mut self,
-        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, instances, .. } = context;
         const TITLE: &str = "reading its log backup history";
         match observation.settled_primary() {
             None => failures.work(TITLE, None),

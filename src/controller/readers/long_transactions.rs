@@ -4,7 +4,7 @@ use super::{ReadContext, Reader};
 use crate::{
     controller::{
         connect::instances::{Instances, query},
-        runtime::background::{Background, QUERY_WAIT_TIMEOUT},
+        runtime::background::{Background, MINIMAL_WAIT_TIMEOUT, QUERY_WAIT_TIMEOUT},
     },
     decide::pause,
     model::{ReplicaName, pause::PauseDelay},
@@ -22,25 +22,16 @@ pub struct LongTransactions {
 }
 
 impl Reader for LongTransactions {
-    fn is_due(&self) -> bool {
-        false
-    }
-
-    async fn read(
-        &mut self,
-        ReadContext { observation, instances, is_steady, .. }: ReadContext<'_>,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, instances, is_steady, .. } = context;
         let primary = observation.settled_primary().filter(|_| pause::may_switch_over(observation));
         if self.primary.as_ref() != primary {
             *self = Self { primary: primary.cloned(), ..Self::default() };
         }
         let Some(primary) = &self.primary else { return };
         let question = || ask(instances.clone(), primary.clone());
-        if is_steady {
-            self.found.ask_and_wait(TRANSACTION_READ_INTERVAL, QUERY_WAIT_TIMEOUT, question).await;
-        } else {
-            self.found.ask(TRANSACTION_READ_INTERVAL, question).await;
-        }
+        let timeout = if is_steady { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
+        self.found.ask_and_wait(TRANSACTION_READ_INTERVAL, timeout, question).await;
         let unknown = || Some(PauseDelay::Unknown(primary.clone()));
         observation.long_transaction = self.found.get().cloned().unwrap_or_else(unknown);
     }

@@ -75,10 +75,7 @@ impl Reader for LostEvents {
             Some(outcome) => {
                 self.failed =
                     outcome.is_err().then(|| self.failed.map_or_else(Tries::first, Tries::again));
-                failures.work(
-                    "reading its pods and Services",
-                    outcome.err().map(|error| error.to_string()),
-                );
+                failures.result("reading its pods and Services", &outcome);
             }
             None => {}
         }

@@ -37,10 +37,6 @@ pub struct MissingPods {
 }
 
 impl Reader for MissingPods {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, context: ReadContext<'_>) {
         let ReadContext { observation, shared, instances, snapshot, .. } = context;
         let group = &instances.group;
@@ -56,7 +52,8 @@ impl Reader for MissingPods {
         let ask = || causes(shared.kube.clone(), group.clone(), missing);
         self.causes.ask(CAUSE_READ_INTERVAL, ask).await;
         let events_are_old = self.last_refused.is_some_and(|at| at.elapsed() < OLD_EVENTS_PERIOD);
-        for (name, replica) in observation.replicas.iter_mut().filter(|(_, it)| !it.pod.exists) {
+        let replicas = observation.replicas.iter_mut();
+        for (name, replica) in replicas.filter(|(_, replica)| !replica.pod.exists) {
             replica.pod.error = match self.causes.get().and_then(|all| all.get(name)) {
                 Some(MissingPodCause::Refused(why)) => {
                     self.last_refused = Some(Instant::now());

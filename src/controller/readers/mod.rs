@@ -25,7 +25,9 @@ use std::collections::BTreeSet;
 
 pub trait Reader {
     /// Whether an idle group needs a reconcile, to take an answer or to read again.
-    fn is_due(&self) -> bool;
+    fn is_due(&self) -> bool {
+        false
+    }
 
     /// Begins the reads that are due, and adds the last answers to the observation.
     async fn read(&mut self, context: ReadContext<'_>);

@@ -98,22 +98,19 @@ impl InstanceWork {
 impl Reader for ProgressReader {
     fn is_due(&self) -> bool {
         self.instances.values().any(|work| {
-            work.meters.values().any(|it| it.progress.is_long())
+            work.meters.values().any(|meter| meter.progress.is_long())
                 && work.query.is_due(PROGRESS_READ_INTERVAL)
         })
     }
 
-    async fn read(
-        &mut self,
-        ReadContext { observation, failures, instances, is_working, is_steady, .. }: ReadContext<
-            '_,
-        >,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, instances, is_working, is_steady, .. } = context;
         let names = observation.replicas.keys();
         let names = names.filter(|name| progress::may_have_work(observation, name, is_working));
         let names: Vec<_> = names.cloned().collect();
         self.instances.retain(|name, _| names.contains(name));
-        self.advanced.retain(|name, _| observation.replicas.keys().any(|it| it.as_str() == name));
+        self.advanced
+            .retain(|name, _| observation.replicas.keys().any(|known| known.as_str() == name));
         // An idle group would take the answer only in half a minute.
         let is_idle = is_steady && !is_working;
         let timeout = if is_idle { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
@@ -130,20 +127,25 @@ impl Reader for ProgressReader {
         }
         let meters = || self.instances.values().flat_map(|work| work.meters.values());
         // Redo and backups do not bring a replica nearer to being synchronized.
-        let synchronizes = |it: &WorkProgress| {
-            it.is_long()
-                && !matches!(it.subject.activity, ServerActivity::Redo | ServerActivity::Backup)
+        let advances = |Meter { progress, moved, began, .. }: &&Meter| {
+            moved > began
+                && progress.is_long()
+                && !matches!(
+                    progress.subject.activity,
+                    ServerActivity::Redo | ServerActivity::Backup
+                )
         };
-        for meter in meters().filter(|it| it.moved > it.began && synchronizes(&it.progress)) {
+        for meter in meters().filter(advances) {
             let replica = meter.progress.subject.replica.clone();
             let last = self.advanced.entry(replica).or_insert(meter.moved);
             *last = meter.moved.max(*last);
         }
-        observation.progress.running = meters().map(|it| it.progress.clone()).collect();
+        observation.progress.running = meters().map(|meter| meter.progress.clone()).collect();
         observation.progress.running.sort_by(|one, other| one.subject.cmp(&other.subject));
         observation.progress.advanced =
             self.advanced.iter().map(|(name, at)| (name.clone(), at.elapsed())).collect();
-        failures.work("reading progress", self.instances.values().find_map(|it| it.error.clone()));
+        failures
+            .work("reading progress", self.instances.values().find_map(|work| work.error.clone()));
     }
 }
 

@@ -34,16 +34,13 @@ pub struct UpgradeCheck {
 }
 
 impl Reader for UpgradeCheck {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, shared, object, .. }: ReadContext<'_>) {
         let Some(upgrade) = &observation.upgrade else { return };
         // A fence in state `Kept` stays even without its upgrade, for weeks. So the API server is
         // asked only once the watch has lost the upgrade.
         let watched = shared.stores.upgrade(&(upgrade.namespace.clone(), upgrade.name.clone()));
-        let is_known = watched.is_some_and(|it| it.metadata.uid.as_ref() == Some(&upgrade.uid))
+        let is_known = watched
+            .is_some_and(|found| found.metadata.uid.as_ref() == Some(&upgrade.uid))
             || self.gone.as_ref() == Some(&upgrade.uid);
         let stays = upgrade.fence.as_ref().is_some_and(|fence| fence.state == FenceState::Kept);
         if !(stays && is_known)
@@ -98,9 +95,9 @@ fn has_open_stage(shared: &Shared, production: &ActiveUpgrade) -> bool {
         let claim =
             group.upgrade.as_ref().and_then(|json| serde_json::from_str::<Upgrade>(json).ok());
         claim
-            .filter(|it| it.uid == production.uid)
-            .and_then(|it| it.stage_fence)
-            .is_some_and(|it| it.state != StageState::Closed)
+            .filter(|claim| claim.uid == production.uid)
+            .and_then(|claim| claim.stage_fence)
+            .is_some_and(|fence| fence.state != StageState::Closed)
     };
     production.slot == Slot::Production
         && !shared.stores.groups.within(&production.namespace, is_open).is_empty()

@@ -41,10 +41,8 @@ impl Reader for Users {
         self.reading.is_some() || self.is_behind
     }
 
-    async fn read(
-        &mut self,
-        ReadContext { observation, failures, instances, .. }: ReadContext<'_>,
-    ) {
+    async fn read(&mut self, context: ReadContext<'_>) {
+        let ReadContext { observation, failures, instances, .. } = context;
         let databases = databases(observation);
         self.is_behind = false;
         match observation.settled_primary().filter(|_| !databases.is_empty()) {
@@ -76,12 +74,11 @@ impl Reader for Users {
 fn databases(observation: &Observation) -> BTreeSet<DatabaseName> {
     // Backups begin right after a cutover, and Ready depends on their user.
     let cutover = observation.record.as_ref().and_then(|record| record.cutover.as_ref());
-    let opened =
-        cutover.filter(|it| it.opened.is_some()).into_iter().flat_map(|it| it.databases.keys());
+    let opened = cutover.filter(|cutover| cutover.opened.is_some());
     let logins = spec_login::desired(observation);
     let wanted = probe::databases_with_users(&observation.group)
         .chain(logins.iter().flat_map(|login| login.databases.keys()))
-        .chain(opened)
+        .chain(opened.into_iter().flat_map(|cutover| cutover.databases.keys()))
         .chain(recoverable::expected(observation));
     let on_primary = |wanted: &DatabaseName| {
         let all = observation.primary()?.databases.iter();

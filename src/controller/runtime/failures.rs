@@ -95,6 +95,11 @@ impl Failures {
         self.store((self.owner.clone(), title.into()), error, Until::Success, None, None);
     }
 
+    /// The same for work that returns a `Result`.
+    pub fn result<T>(&mut self, title: &str, result: &Result<T, impl ToString>) {
+        self.work(title, result.as_ref().err().map(ToString::to_string));
+    }
+
     pub fn applied(&mut self, error: Option<String>) {
         let key = (self.owner.clone(), "applying its Kubernetes objects".into());
         self.store(key, error, Until::Success, Some(Work::Apply), None);

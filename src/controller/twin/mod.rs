@@ -21,7 +21,7 @@ use super::{
     watch::{objects::age_seconds, snapshot::Snapshot},
 };
 use crate::{
-    api::{Failover, v1alpha1::FailoverRequestMode},
+    api::{Failover, GroupRequest as _, v1alpha1::FailoverRequestMode},
     decide::{
         Observation, clone,
         observation::twin::{Given, LeaderRequest, OwnInstance},
@@ -126,7 +126,7 @@ impl TwinReader {
             }
             None => Ok(()),
         };
-        failures.work(PUBLISHING_CARD, written.err().map(|error| error.to_string()));
+        failures.result(PUBLISHING_CARD, &written);
     }
 }
 
@@ -151,8 +151,8 @@ impl TwinObserver {
         if self.cards.as_ref().is_none_or(|(at, own)| {
             is_steady && *own != observation.twin.own || at.elapsed() >= every
         }) {
-            let error = self.cards(&shared.kube, group, observation.twin.own.as_ref()).await.err();
-            failures.work(READING_CARDS, error.map(|error| error.to_string()));
+            let read = self.cards(&shared.kube, group, observation.twin.own.as_ref()).await;
+            failures.result(READING_CARDS, &read);
         }
         observation.twin.given = self.given.clone();
         let wrong = self.probe(instances, observation, is_steady).await;
@@ -160,7 +160,7 @@ impl TwinObserver {
         // During a restore, the copies wait for the store and not for a link.
         let before = self.waiting.take().filter(|_| !context.is_restoring);
         self.waiting = twin::copies::waiting(observation).map(|now| {
-            before.filter(|(it, _)| *it == now).unwrap_or((now, observation.at / 1_000))
+            before.filter(|(state, _)| *state == now).unwrap_or((now, observation.at / 1_000))
         });
         observation.twin.waiting_since = self.waiting.as_ref().map(|(_, since)| *since);
         let key = (group.namespace.clone(), group.name.to_string());
@@ -196,14 +196,11 @@ impl TwinObserver {
             None => Given::Missing,
             Some(secret) => {
                 // The error of the parser could quote a Secret that is no card.
-                let card = secret
-                    .get(CARD)
-                    .and_then(|text| serde_json::from_slice(text).ok())
-                    .filter(Card::is_usable);
-                card.map_or_else(
-                    || Given::Wrong(format!("Secret {name} has no valid card in key {CARD}")),
-                    Given::Card,
-                )
+                let card = secret.get(CARD).and_then(|text| serde_json::from_slice(text).ok());
+                match card.filter(Card::is_usable) {
+                    Some(card) => Given::Card(card),
+                    None => Given::Wrong(format!("Secret {name} has no valid card in key {CARD}")),
+                }
             }
         };
         if matches!(given, Given::Card(_)) && given != self.given {
@@ -300,15 +297,10 @@ fn own_card(instances: &Instances, snapshot: &Snapshot, known: &TwinObserver) ->
     let written = match &group.twin {
         Some(spec) => spec.address.clone(),
         // A group that has lost `spec.twin` keeps its address for as long as it has the twin.
-        None => Some(
-            known
-                .instances
-                .values()
-                .find_map(|instance| instance.row.as_ref())?
-                .card
-                .address
-                .clone(),
-        ),
+        None => {
+            let row = known.instances.values().find_map(|instance| instance.row.as_ref())?;
+            Some(row.card.address.clone())
+        }
     };
     Some(Card {
         name: group.name.clone(),
@@ -332,9 +324,6 @@ fn request_of(request: &Failover, wall: Timestamp) -> Option<LeaderRequest> {
         immediate: spec.immediate.unwrap_or_default(),
         age: Duration::from_secs(age.try_into().unwrap_or_default()),
         expired: age > request.expires_after_seconds(),
-        message: request
-            .status
-            .as_ref()
-            .and_then(|status| Some(status.conditions.first()?.message.clone())),
+        message: request.conditions().first().map(|condition| condition.message.clone()),
     })
 }

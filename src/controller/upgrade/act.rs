@@ -3,7 +3,7 @@
 
 use super::{objects::ObjectWriter, observed::ObservedUpgrade, state::UpgradeState, traffic};
 use crate::{
-    api::{self, RollingUpgrade},
+    api::RollingUpgrade,
     controller::{
         connect::instances::Instances,
         execute::{self, Ended, Executor, RunningStep, StepResult, late_answers},
@@ -111,8 +111,8 @@ pub async fn collect(shared: &Shared, object: &RollingUpgrade, state: &mut Upgra
     }
 }
 
-/// Announces a refusal. Has the logins read again after a change, and announces each one that was
-/// disabled.
+/// Emits an event for a refused statement or a disabled login. After a change to a login or job,
+/// the next reconcile rereads them.
 fn after_statement(
     shared: &Shared,
     object: &RollingUpgrade,
@@ -158,12 +158,8 @@ impl Executor for UpgradeActor<'_> {
         };
         // The answer may be lost, so the event comes first.
         if let Some(proof) = statement.proof().filter(|_| !self.state.failures.has(step)) {
-            self.shared.announce(
-                self.object,
-                false,
-                Reason::CopyDropped,
-                &proof.in_words(&at.replica),
-            );
+            let message = proof.in_words(&at.replica);
+            self.shared.announce(self.object, false, Reason::CopyDropped, &message);
         }
         let instances = self.observation.instances.values().find(|of| of.group.name == at.group);
         let instances = instances.ok_or_else(|| Error::Retry("its group is gone".into()))?.clone();
@@ -268,7 +264,8 @@ impl UpgradeActor<'_> {
             }
             Action::RestartPods { selector, before } => {
                 let online = self.observation.slots().filter_map(|(_, slot)| slot.selector());
-                let online = online.filter(|it| !it.is_empty()).find(|it| *it != selector);
+                let online =
+                    online.filter(|labels| !labels.is_empty()).find(|labels| *labels != selector);
                 traffic::restart_pods(kube, &desired.namespace, selector, online, *before).await
             }
             Action::RunScript(order) => {
@@ -293,12 +290,8 @@ impl UpgradeActor<'_> {
                 kube.remove(&watchdog::bare(desired, attempt, self.objects().stage()?)).await
             }
             Action::EmitEvent(reason, message) => {
-                self.shared.announce(
-                    self.object,
-                    reason.severity() != Severity::Note,
-                    reason,
-                    message,
-                );
+                let is_warning = reason.severity() != Severity::Note;
+                self.shared.announce(self.object, is_warning, reason, message);
                 Ok(())
             }
             Action::Sql(_, step) => {
@@ -307,8 +300,7 @@ impl UpgradeActor<'_> {
         }
     }
 
-    /// Writes into a group in which upgrade it takes part. A group that takes part in another
-    /// upgrade is refused.
+    /// Sets `status.upgrade` of a group. Fails if the group takes part in another upgrade.
     async fn claim(&self, slot: Slot, upgrade: Option<&ActiveUpgrade>) -> Result<(), k8s::Error> {
         let desired = &self.observation.desired;
         let (name, _) = desired.slot(slot);
@@ -321,7 +313,7 @@ impl UpgradeActor<'_> {
                 other.name
             ))),
             now if now.as_ref() == upgrade => Ok(()),
-            _ => self.shared.kube.upgrade(&group, &api::upgrade_to_merge(upgrade)).await.map(drop),
+            _ => self.shared.kube.upgrade(&group, upgrade).await.map(drop),
         }
     }
 }

@@ -65,10 +65,12 @@ pub fn all(
 fn read_only(observation: &UpgradeObservation, record: &Record) -> (bool, String) {
     let production = observation.production.found.as_ref();
     let claim = production.and_then(|group| group.claim(&observation.desired.uid));
-    let is_kept =
-        claim.and_then(|it| it.fence.as_ref()).is_some_and(|it| it.state == FenceState::Kept);
-    let is_fenced = is_kept
-        || record.cutover.window().is_some_and(|it| record.is_switched() || it.until.is_none());
+    let is_kept = claim
+        .and_then(|claim| claim.fence.as_ref())
+        .is_some_and(|fence| fence.state == FenceState::Kept);
+    let window = record.cutover.window();
+    let is_fenced =
+        is_kept || window.is_some_and(|window| record.is_switched() || window.until.is_none());
     let old = &observation.production.group;
     let why = match production {
         None => observation.production.why_missing(),
@@ -104,7 +106,8 @@ fn synchronized(observation: &UpgradeObservation, record: &Record) -> (bool, Str
     (holds, why.into())
 }
 
-/// It holds while a rollback loses nothing that users wrote through the Services of `spec.traffic`.
+/// `RollbackPossible` is True while a rollback loses nothing that users wrote through the Services
+/// of `spec.traffic`.
 fn rollback(observation: &UpgradeObservation, record: &Record) -> (bool, String) {
     let why = match record.step {
         UpgradeStep::RollingBack => "the attempt is rolling back",
@@ -139,7 +142,8 @@ fn only_copies(observation: &UpgradeObservation) -> Option<(Option<bool>, String
     (!copies.unknown.is_empty()).then(|| (None, format!("{name} may have data of its own: {note}")))
 }
 
-/// Clients on the old group do not make it False: the old application has some until it is removed.
+/// Clients on the old group do not make `SafeToRetire` False, because the old application stays
+/// connected until it is removed.
 fn safe_to_retire(
     observation: &UpgradeObservation,
     record: &Record,
@@ -161,11 +165,11 @@ fn safe_to_retire(
     }
     let mut sentences =
         vec![if holds { "the old version may be removed" } else { message }.to_owned()];
-    let unsaved = status.without_backup.as_ref().filter(|it| it.until.is_none());
-    let since = unsaved.and_then(|it| it.since.as_ref());
+    let unsaved = status.without_backup.as_ref().filter(|period| period.until.is_none());
+    let since = unsaved.and_then(|period| period.since.as_ref());
     sentences.extend(since.map(|since| format!("writes since {} are in no backup yet", since.0)));
-    let client = |it: &OldClient| {
-        format!("{} from {:?} with {:?} ({})", it.login, it.host, it.program, it.sessions)
+    let client = |OldClient { login, host, program, sessions }: &OldClient| {
+        format!("{login} from {host:?} with {program:?} ({sessions})")
     };
     let more = if status.old_clients.len() > MAX_NAMED_CLIENTS {
         ", and more in status.oldClients"

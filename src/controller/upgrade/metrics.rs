@@ -26,10 +26,10 @@ pub fn samples(
     let limit = observation.desired.read_only_limit();
     samples.push(Sample::new(Metric::UpgradeReadOnly, [], seconds as f64));
     samples.push(Sample::new(Metric::UpgradeReadOnlyLimit, [], limit as f64));
-    let failure = record.failure.as_ref().filter(|_| step == UpgradeStep::RolledBack);
-    samples.extend(failure.map(|it| {
-        Sample::new(Metric::UpgradeRolledBack, [("reason", &it.reason.to_string())], 1.0)
-    }));
+    if let Some(failure) = record.failure.as_ref().filter(|_| step == UpgradeStep::RolledBack) {
+        let labels = [("reason", &failure.reason.to_string())];
+        samples.push(Sample::new(Metric::UpgradeRolledBack, labels, 1.0));
+    }
     let awaited = match (step, reason) {
         (UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval) => Some(Approval::Start),
         (UpgradeStep::Switching, Reason::AwaitingApproval) => Some(Approval::Switch),
@@ -37,11 +37,12 @@ pub fn samples(
         _ => None,
     };
     let is_paused = (step, reason) == (UpgradeStep::RunningScript, Reason::ScriptFailed);
-    let awaited =
-        awaited.filter(|it| !record.allows(*it)).or(is_paused.then_some(Approval::Script));
-    samples.extend(
-        awaited
-            .map(|it| Sample::new(Metric::UpgradeApproval, [("approval", &it.to_string())], 1.0)),
-    );
+    let awaited = awaited
+        .filter(|approval| !record.allows(*approval))
+        .or(is_paused.then_some(Approval::Script));
+    if let Some(approval) = awaited {
+        let labels = [("approval", &approval.to_string())];
+        samples.push(Sample::new(Metric::UpgradeApproval, labels, 1.0));
+    }
     samples
 }

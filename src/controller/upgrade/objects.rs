@@ -1,8 +1,9 @@
 //! Writes the Services, Jobs and Secrets of an upgrade. Steps and dry runs both go through here, so
 //! they send the same.
 
-use super::{observed::ObservedUpgrade, traffic};
+use super::observed::ObservedUpgrade;
 use crate::{
+    controller::group::client_services::hand_over,
     decide::distributed::{self, runner},
     k8s::{Error, Kube},
     model::{
@@ -33,11 +34,12 @@ impl<'a> ObjectWriter<'a> {
     ) -> Result<(), Error> {
         let desired = &self.observed.desired;
         let Some(name) = &desired.traffic else { return Ok(()) };
-        if self.observed.traffic.as_ref().is_some_and(|it| it.selector_managers.is_some()) {
+        if self.observed.traffic.as_ref().is_some_and(|traffic| traffic.selector_managers.is_some())
+        {
             let fields = upgrade::traffic_selector(desired, name, selector);
             return self.kube.set_selector(&fields).await;
         }
-        let ports = self.observed.services.get(endpoint).map(|it| it.ports.as_slice());
+        let ports = self.observed.services.get(endpoint).map(|service| service.ports.as_slice());
         let service = upgrade::traffic_service(desired, name, selector, ports.unwrap_or_default());
         self.kube.apply(&self.labelled(service)).await
     }
@@ -53,7 +55,7 @@ impl<'a> ObjectWriter<'a> {
         let name = desired.database.as_ref().ok_or_else(gone)?;
         let to = &self.observed.instances.get(&slot).ok_or_else(gone)?.group;
         let other = if slot == Slot::Stage { Slot::Production } else { Slot::Stage };
-        traffic::hand_over(self.kube, name, (&desired.slot(other).0, to), writers).await
+        hand_over(self.kube, name, (&desired.slot(other).0, to), writers).await
     }
 
     /// Creates the Secret with the password of the script's login, unless it exists.
@@ -89,11 +91,10 @@ impl<'a> ObjectWriter<'a> {
     }
 
     pub fn transfer_job(&self, order: &Transfer) -> Result<Value, Error> {
-        let production = self.observed.instances.get(&Slot::Production).map(|it| &*it.group);
-        let backup = production.and_then(|group| group.backups.backup.as_ref());
-        let (production, backup) = production
-            .zip(backup)
-            .ok_or_else(|| Error::Retry("production has no spec.backup".into()))?;
+        let no_backup = || Error::Retry("production has no spec.backup".into());
+        let production =
+            &self.observed.instances.get(&Slot::Production).ok_or_else(no_backup)?.group;
+        let backup = production.backups.backup.as_ref().ok_or_else(no_backup)?;
         let desired = &self.observed.desired;
         Ok(self.labelled(transfer::job(desired, production, self.stage()?, &backup.store, order)))
     }

@@ -215,17 +215,13 @@ impl Observer {
         instances: &BTreeMap<Slot, Instances>,
         record: Option<&Record>,
     ) -> Option<CertificateProblem> {
-        let matters =
-            record.is_none_or(|it| it.is_preparing() || it.step == UpgradeStep::RolledBack);
+        let matters = record
+            .is_none_or(|record| record.is_preparing() || record.step == UpgradeStep::RolledBack);
         let production = instances.get(&Slot::Production).filter(|_| matters)?;
         let stage = instances.get(&Slot::Stage)?;
         let is_due = |(at, problem): &(Instant, Option<_>)| {
-            at.elapsed()
-                >= if problem.is_some() {
-                    ENDPOINT_READ_INTERVAL
-                } else {
-                    CERTIFICATE_COMPARISON_INTERVAL
-                }
+            let is_retry = problem.is_some() && at.elapsed() >= ENDPOINT_READ_INTERVAL;
+            is_retry || at.elapsed() >= CERTIFICATE_COMPARISON_INTERVAL
         };
         if self.certificate.as_ref().is_none_or(is_due) {
             let checked =
@@ -256,10 +252,9 @@ impl Observer {
                 | UpgradeStep::Switching
                 | UpgradeStep::RollingBack
         );
-        if let Some((_, surroundings)) = self
-            .surroundings
-            .as_ref()
-            .filter(|(at, _)| !is_needed && at.elapsed() < ENDPOINT_READ_INTERVAL)
+        if let Some((at, surroundings)) = &self.surroundings
+            && !is_needed
+            && at.elapsed() < ENDPOINT_READ_INTERVAL
         {
             return Ok(surroundings.clone());
         }
@@ -270,7 +265,7 @@ impl Observer {
         let services = shared.kube.services_with_pods(&desired.namespace, &names).await?;
         let unselected = traffic::unselected(&shared.kube, desired, &services).await?;
         let (script, script_files) = match &self.surroundings {
-            // A change of the script counts no more then.
+            // Once production is read-only, later changes of the script are ignored.
             Some((_, known)) if step.is_read_only() => {
                 (known.script.clone(), known.script_files.clone())
             }
@@ -301,7 +296,7 @@ impl Observer {
         let facts = replica.and_then(|name| observation.stage.found.as_ref()?.facts.get(name));
         let mut queries = observation.desired.verify.iter();
         let replica = replica.filter(|_| {
-            facts.is_some_and(|facts| queries.all(|it| facts.marks(&it.database).is_some()))
+            facts.is_some_and(|facts| queries.all(|check| facts.marks(&check.database).is_some()))
         });
         let known = known.filter(|(began, _)| *began == since);
         let (_, verification) =
@@ -352,7 +347,7 @@ fn successor(shared: &Shared, desired: &DesiredUpgrade, record: &Record) -> Opti
     let [old, new] = desired.slots.each_ref().map(|(group, _)| group.as_str());
     let name = desired.database.as_ref().map(GroupName::as_str);
     let all = shared.stores.groups.within(&desired.namespace, |_| true);
-    all.iter().filter_map(|it| it.parse()?.0.ok()).find_map(|group| {
+    all.iter().filter_map(|watched| watched.parse()?.0.ok()).find_map(|group| {
         let stage_of = group.spec.stage_of.as_ref()?;
         let follows =
             stage_of.group == new || name.is_some() && stage_of.database.as_deref() == name;
@@ -363,7 +358,7 @@ fn successor(shared: &Shared, desired: &DesiredUpgrade, record: &Record) -> Opti
 
 fn sa_password_differs(instances: &BTreeMap<Slot, Instances>) -> bool {
     let generated = |slot| {
-        let group = instances.get(&slot).filter(|it| it.group.pods.admin_generated)?;
+        let group = instances.get(&slot).filter(|found| found.group.pods.admin_generated)?;
         Some(group.access.as_ref().ok()?.sa.as_ref()?.reveal())
     };
     generated(Slot::Production).zip(generated(Slot::Stage)).is_some_and(|(old, new)| old != new)
@@ -384,7 +379,9 @@ fn endpoint(surroundings: &Surroundings, name: &str) -> Endpoint {
         ready: pods().filter(|(pod, is_ready)| **is_ready && !is_unselected(pod)).count() as u32,
         pods: pods().count() as u32,
         unselected: pods().map(|(pod, _)| pod.clone()).filter(is_unselected).collect(),
-        ports: service.map(|it| &it.numbered_ports | &it.pod_ports).unwrap_or_default(),
+        ports: service
+            .map(|service| &service.numbered_ports | &service.pod_ports)
+            .unwrap_or_default(),
     }
 }
 
@@ -396,7 +393,7 @@ async fn job(
     rehearses: bool,
 ) -> (ScriptJobState, bool) {
     let name = job_name(desired, attempt, rehearses);
-    let found = shared.kube.annotated_job(&desired.namespace, &name, &desired.uid).await;
+    let found = shared.kube.job(&desired.namespace, &name, &desired.uid).await;
     let has_other_image = found
         .as_ref()
         .is_ok_and(|(_, annotations)| annotations.get(OWN_IMAGE) != Some(&shared.prepare_image));

@@ -57,11 +57,8 @@ pub async fn report(
         let json = saved::write(&observation.reportable());
         shared.health.store_observation(namespace, &format!("rollingupgrade/{upgrade}"), json);
     }
-    shared.health.metrics.upgrade(
-        namespace,
-        upgrade,
-        metrics::samples(observation, record.as_ref(), plan.reason),
-    );
+    let samples = metrics::samples(observation, record.as_ref(), plan.reason);
+    shared.health.metrics.upgrade(namespace, upgrade, samples);
     shared.health.metrics.upgrade_pass(plan.reason);
     if !done.steps.is_empty() || is_new {
         let step = plan.upgrade_step(observation.record.as_ref());

@@ -19,28 +19,18 @@ pub async fn read(
     desired: &DesiredUpgrade,
 ) -> (ScriptFacts, Option<ScriptStatus>) {
     let without_files = match &desired.script {
-        Script::Files { config_map, files: listed, variables, .. } => match shared
-            .kube
-            .files(&desired.namespace, config_map)
-            .await
-        {
-            Err(error) => ScriptFacts::Unknown(error.to_string()),
-            Ok(None) => {
-                ScriptFacts::Wrong(format!("ConfigMap {config_map} does not exist; apply it"))
-            }
-            Ok(Some(files)) => match ParsedScript::read(files, listed, variables) {
-                Ok(script) => {
-                    let files =
-                        script.files.into_iter().map(|file| file.name).take(MAX_NAMES).collect();
-                    let skipped = script.skipped.into_iter().take(MAX_NAMES).collect();
-                    return (
-                        ScriptFacts::Ready(script.sha256),
-                        Some(ScriptStatus { files, skipped }),
-                    );
+        Script::Files { config_map, files, variables, .. } => {
+            match shared.kube.files(&desired.namespace, config_map).await {
+                Ok(Some(found)) => match ParsedScript::read(found, files, variables) {
+                    Ok(script) => return ready(script),
+                    Err(faults) => ScriptFacts::Wrong(faults.join("; ")),
+                },
+                Ok(None) => {
+                    ScriptFacts::Wrong(format!("ConfigMap {config_map} does not exist; apply it"))
                 }
-                Err(faults) => ScriptFacts::Wrong(faults.join("; ")),
-            },
-        },
+                Err(error) => ScriptFacts::Unknown(error.to_string()),
+            }
+        }
         Script::Nothing => ScriptFacts::Ready(String::new()),
         Script::Job(template) => {
             let template = Value::Object(template.clone());
@@ -51,6 +41,12 @@ pub async fn read(
         }
     };
     (without_files, None)
+}
+
+fn ready(script: ParsedScript) -> (ScriptFacts, Option<ScriptStatus>) {
+    let files = script.files.into_iter().map(|file| file.name).take(MAX_NAMES).collect();
+    let skipped = script.skipped.into_iter().take(MAX_NAMES).collect();
+    (ScriptFacts::Ready(script.sha256), Some(ScriptStatus { files, skipped }))
 }
 
 /// What the template of a Job lacks. The user has to name the service account, so that the Job

@@ -92,48 +92,51 @@ impl SlotObserver {
             return None;
         }
         let (ready, message) = readiness(object);
+        let status = object.status.as_ref();
+        let backup = desired.backups.backup.as_ref();
         let group = Participant {
             name: name.clone(),
             namespace: namespace.into(),
             uid: object.metadata.uid.clone().unwrap_or_default(),
             ready,
             message,
-            recoverable: desired.backups.backup.as_ref().map(|_| recoverable(object)),
+            recoverable: backup.map(|_| recoverable(object)),
             databases: desired.databases.len(),
             secondary_connections: desired.secondary_connections,
             upgrade: upgrade_of(object),
-            role: object.status.as_ref().and_then(|it| Some(it.election.as_ref()?.role?.name)),
+            role: status.and_then(|status| Some(status.election.as_ref()?.role?.name)),
             replicas: desired.replicas.clone(),
             facts,
             silence: self.silent.clone(),
             twin: twin(object),
             objects: ObjectSummary {
                 spec: desired.managed.clone(),
-                has_keys: condition_of(object.status.as_ref(), ConditionType::KeysAvailable)
-                    .is_some_and(is_true),
+                has_keys: condition_of(status, ConditionType::KeysAvailable).is_some_and(is_true),
                 time_zone: desired.time_zone(),
                 stage_of: desired.stage_of.as_deref().cloned(),
                 traffic_name: snapshot.traffic_name.clone(),
-                databases: desired.databases.iter().map(|it| it.name.clone()).collect(),
+                databases: desired.databases.iter().map(|database| database.name.clone()).collect(),
                 passwords: desired
                     .logins
                     .iter()
-                    .filter(|it| it.name.as_str() != model::backup::LOGIN)
-                    .map(|it| (it.name.clone(), it.password_secret.clone()))
+                    .filter(|login| login.name.as_str() != model::backup::LOGIN)
+                    .map(|login| (login.name.clone(), login.password_secret.clone()))
                     .collect(),
                 connection_secrets: desired
                     .logins
                     .iter()
-                    .filter_map(|it| Some((it.name.clone(), it.connection.as_ref()?.name.clone())))
+                    .filter_map(|login| {
+                        Some((login.name.clone(), login.connection.as_ref()?.name.clone()))
+                    })
                     .collect(),
-                store: desired.backups.backup.as_ref().map(|it| it.store.clone()),
-                continues_predecessor: object.status.as_ref().is_some_and(|it| {
-                    it.backup.as_ref().is_some_and(|it| it.continues_predecessor)
-                }),
+                store: backup.map(|backup| backup.store.clone()),
+                continues_predecessor: status
+                    .and_then(|status| status.backup.as_ref())
+                    .is_some_and(|backup| backup.continues_predecessor),
                 fields: fields::hashes(&desired),
             },
             readers: snapshot.selects_readers(),
-            only_copies: object.status.as_ref().and_then(|it| it.only_copies.clone()),
+            only_copies: status.and_then(|status| status.only_copies.clone()),
         };
         Some((group, instances))
     }

@@ -42,6 +42,7 @@ pub fn status(
     let step = UpgradeStep::of(record);
     let own = record.filter(|record| record.cutover.leader().is_none());
     let left = record.and_then(|record| left_behind::in_words(observation, record));
+    let production = observation.production.found.as_ref();
     let of_plan = plan.message.to_string();
     let sentences =
         [of_plan.as_str()].into_iter().chain(left.as_deref()).chain(besides.iter().copied());
@@ -53,11 +54,7 @@ pub fn status(
         step: Some(step.to_string()),
         attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
         transport: own.map(|record| record.inputs.transport),
-        downtime: observation
-            .production
-            .found
-            .as_ref()
-            .is_some_and(|it| !it.serves_reads_when_fenced()),
+        downtime: production.is_some_and(|group| !group.serves_reads_when_fenced()),
         online: online(observation).map(|slot| observation.slot(slot).name().into()),
         endpoints: endpoints(observation),
         read_only: record.and_then(|record| read_only(record, observation.at)),
@@ -116,7 +113,7 @@ fn old_clients(observation: &UpgradeObservation, record: &Record) -> Vec<OldClie
     clients.into_iter().take(MAX_CLIENTS).map(line).collect()
 }
 
-/// It begins only if the new group was seen without a backup.
+/// `status.withoutBackup`. The period starts only if the new group was observed without a backup.
 fn without_backup(
     object: &RollingUpgrade,
     observation: &UpgradeObservation,
@@ -272,10 +269,10 @@ fn outcome(record: &Record) -> Option<&'static str> {
 
 fn approvals(record: &Record) -> Vec<ApprovalStatus> {
     let all = record.approved.iter();
-    all.map(|(step, it)| ApprovalStatus {
+    all.map(|(step, approval)| ApprovalStatus {
         step: step.to_string(),
-        by: it.by.clone(),
-        at: time(it.at),
+        by: approval.by.clone(),
+        at: time(approval.at),
     })
     .collect()
 }

@@ -13,12 +13,12 @@ use crate::{
     decide::upgrade::observation::{CertificateProblem, ServiceOwner, TrafficFacts},
     k8s::{Error, Kube, text, upgrade::ServiceView},
     model::{
-        Group, GroupName, ReplicaName,
+        Group, GroupName,
         upgrade::{DesiredUpgrade, OFFERED},
     },
     resources::{self, upgrade::UPGRADE},
 };
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::OwnerReference};
 use kube::ResourceExt as _;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,8 +41,9 @@ pub fn service(services: &ServicesByName, desired: &DesiredUpgrade) -> Option<Tr
     let mut leads_to = BTreeMap::new();
     for pod in service.pods.iter().filter(|(_, ready)| **ready).map(|(pod, _)| pod) {
         let mut endpoints = desired.slots.iter().flat_map(|(_, endpoint)| endpoint);
-        let whose =
-            endpoints.find(|name| services.get(*name).is_some_and(|it| it.pods.contains_key(pod)));
+        let whose = endpoints.find(|name| {
+            services.get(*name).is_some_and(|endpoint| endpoint.pods.contains_key(pod))
+        });
         *leads_to.entry(whose.cloned().unwrap_or_default()).or_insert(0) += 1;
     }
     let is_offered = label(service, OFFERED) == Some("true");
@@ -63,12 +64,13 @@ pub async fn unselected(
 ) -> Result<BTreeSet<String>, Error> {
     let mut names = BTreeSet::new();
     let endpoints = desired.slots.iter().filter_map(|(_, name)| services.get(name.as_ref()?));
-    for endpoint in endpoints.filter(|it| !it.selector.is_empty()) {
+    for endpoint in endpoints.filter(|endpoint| !endpoint.selector.is_empty()) {
         let added = desired.extra_selector.iter();
         for (key, value) in added.filter(|(key, _)| !endpoint.selector.contains_key(*key)) {
             let own = endpoint.selector.iter().map(|(key, value)| format!("{key}={value}"));
             let labels: Vec<_> = own.chain([format!("{key}!={value}")]).collect();
-            names.extend(kube.pod_names(&desired.namespace, &labels.join(",")).await?);
+            let pods = kube.all_pods(&desired.namespace, &labels.join(",")).await?;
+            names.extend(pods.iter().map(Pod::name_any));
         }
     }
     Ok(names)
@@ -78,11 +80,11 @@ pub async fn unselected(
 pub fn owners(services: &ServicesByName, name: &GroupName) -> [ServiceOwner; 2] {
     name.client_services().map(|name| {
         let Some(service) = services.get(&name) else { return ServiceOwner::Nobody };
+        let selected = service.selector.get(resources::GROUP).map(String::as_str);
         match label(service, resources::GROUP).filter(|_| is_by_quorate(service)) {
-            Some(group) => ServiceOwner::Group {
-                name: group.into(),
-                is_routed: service.selector.get(resources::GROUP).is_some_and(|it| it == group),
-            },
+            Some(group) => {
+                ServiceOwner::Group { name: group.into(), is_routed: selected == Some(group) }
+            }
             None => ServiceOwner::Foreign,
         }
     })
@@ -137,20 +139,6 @@ pub async fn check_certificates(
         .map_err(CertificateProblem::RejectedOnStage)
 }
 
-/// Gives the Services of this `spec.traffic.database` to a group.
-pub async fn hand_over(
-    kube: &Kube,
-    name: &GroupName,
-    (from, to): (&GroupName, &Group),
-    writers: Option<&ReplicaName>,
-) -> Result<(), Error> {
-    let services = resources::client_services(to, name);
-    for (service, patch) in services.iter().zip(resources::hand_over(to, name, writers)) {
-        kube.hand_over(service, patch, from.as_str()).await?;
-    }
-    Ok(())
-}
-
 /// Deletes the pods that only the old endpoint selects, unless nothing would re-create them, or
 /// they are Quorate's.
 pub async fn restart_pods(
@@ -160,15 +148,13 @@ pub async fn restart_pods(
     online: Option<&BTreeMap<String, String>>,
     before: i64,
 ) -> Result<(), Error> {
+    let recreates = |owner: &OwnerReference| owner.controller == Some(true) && owner.kind != "Job";
     let is_due = |pod: &Pod| {
         let labels = pod.labels();
         let has = |(key, value): (&String, &String)| labels.get(key) == Some(value);
         pod.creation_timestamp().is_some_and(|at| at.0.as_second() < before)
             && pod.metadata.deletion_timestamp.is_none()
-            && pod
-                .owner_references()
-                .iter()
-                .any(|it| it.controller == Some(true) && it.kind != "Job")
+            && pod.owner_references().iter().any(recreates)
             && !labels.keys().any(|key| key.starts_with("quorate.dev/"))
             && !online.is_some_and(|selector| selector.iter().all(has))
     };

@@ -1,13 +1,17 @@
 //! Observes the Job that restores production's backups on the stage, and its reports.
 
 use crate::{
-    controller::{backup::job_state, connect::instances::Instances, shared::Shared},
+    controller::{
+        backup::{Found, id_and_state},
+        connect::instances::Instances,
+        shared::Shared,
+    },
     decide::{
-        observation::{Failing, JobFacts, JobState, upgrade::UpgradeStep},
+        observation::{Failing, JobFacts, upgrade::UpgradeStep},
         upgrade::{UpgradeObservation, observation::TransferFacts, transport},
     },
     model::transfer::TransportKind,
-    resources::{OWN_IMAGE, backup::ID, transfer::job_name},
+    resources::transfer::job_name,
     sql::probe,
 };
 use futures::future::join_all;
@@ -17,13 +21,10 @@ use tokio::time::Instant;
 /// The reports say how far the Job is, so its own state may be this old.
 const JOB_READ_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The ID and the state of the Job. `None`: there is none.
-type Found = Result<Option<(String, JobState)>, String>;
-
 #[derive(Default)]
 pub struct TransferObserver {
     /// The Job, and since when it is like that.
-    job: Option<(Found, Instant)>,
+    job: Option<(Result<Found, String>, Instant)>,
     read_at: Option<Instant>,
     stage_down_since: Option<Instant>,
 }
@@ -46,16 +47,20 @@ impl TransferObserver {
         let step = UpgradeStep::of(record);
         let may_begin = record.is_none() || step == UpgradeStep::RolledBack;
         let next = may_begin.then(|| transport::choose(observation));
-        let kinds = [record.map(|it| it.inputs.transport), next];
+        let kinds = [record.map(|record| record.inputs.transport), next];
         if !kinds.contains(&Some(TransportKind::LogBackups)) || step == UpgradeStep::Succeeded {
             return None;
         }
-        let is_down = observation.stage.found.as_ref().is_none_or(|it| it.why_down().is_some());
+        let is_down =
+            observation.stage.found.as_ref().is_none_or(|stage| stage.why_down().is_some());
         self.stage_down_since = is_down.then(|| self.stage_down_since.unwrap_or_else(Instant::now));
-        let stage_down_for = self.stage_down_since.map(|it| it.elapsed()).unwrap_or_default();
+        let stage_down_for = self.stage_down_since.map(|since| since.elapsed()).unwrap_or_default();
         let needs_job = !step.is_read_only() || step <= UpgradeStep::Synchronizing;
         if needs_job && self.read_at.is_none_or(|at| at.elapsed() >= JOB_READ_INTERVAL) {
-            let found = read_job(shared, observation).await;
+            let desired = &observation.desired;
+            let job = shared.kube.job(&desired.namespace, &job_name(desired), &desired.uid).await;
+            let found = job.map(|job| id_and_state(job, &shared.prepare_image));
+            let found = found.map_err(|error| error.to_string());
             self.job.take_if(|(known, _)| *known != found);
             self.job.get_or_insert((found, Instant::now()));
             self.read_at = Some(Instant::now());
@@ -76,19 +81,7 @@ impl TransferObserver {
             });
         }
         let reports = join_all(asked).await.into_iter().flatten().collect();
-        let failing = failing.into_iter().filter(|it| it.work.is_some()).collect();
+        let failing = failing.into_iter().filter(|failure| failure.work.is_some()).collect();
         Some(TransferFacts { job, reports, failing, stage_down_for })
     }
-}
-
-async fn read_job(shared: &Shared, observation: &UpgradeObservation) -> Found {
-    let desired = &observation.desired;
-    let name = job_name(desired);
-    let found = shared.kube.annotated_job(&desired.namespace, &name, &desired.uid).await;
-    let (view, mut annotations) = found.map_err(|error| error.to_string())?;
-    let Some(state) = job_state(view) else { return Ok(None) };
-    // Without its ID it is replaced, and gets the image that this operator names.
-    let is_outdated =
-        state.is_waiting() && annotations.get(OWN_IMAGE) != Some(&shared.prepare_image);
-    Ok(Some((annotations.remove(ID).filter(|_| !is_outdated).unwrap_or_default(), state)))
 }

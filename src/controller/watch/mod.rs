@@ -16,7 +16,7 @@ use super::runtime::{
     wakeups::{Key, Wakeups},
 };
 use crate::{
-    api::{AvailabilityGroup, Backup, Failover, Kind, RollingUpgrade},
+    api::{AvailabilityGroup, Backup, Failover, GroupRequest, Kind, RollingUpgrade},
     resources,
 };
 use cache::{Cache, WatchedChange, Writer};
@@ -117,26 +117,18 @@ pub fn start(
     let services = watches.namespaced(
         &ours,
         WatchedService::new,
-        on_owned(wakeups, |it: &WatchedService| &it.owned),
+        on_owned(wakeups, |service: &WatchedService| &service.owned),
     );
     let claims = watches.namespaced(&ours, WatchedClaim::new, on_claim(wakeups));
-    let drift = || on_owned(wakeups, |it: &Owned| it);
+    let drift = || on_owned(wakeups, |owned: &Owned| owned);
     let owned = [
         watches.namespaced(&ours, Owned::of_set, drift()),
         watches.namespaced::<Meta<PodDisruptionBudget>, _>(&ours, Owned::new, drift()),
         watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, drift()),
         watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, drift()),
     ];
-    let failovers = watches.namespaced(
-        &any,
-        stripped,
-        on_request(wakeups, |it: &Failover| &it.spec.availability_group),
-    );
-    let backups = watches.namespaced(
-        &any,
-        stripped,
-        on_request(wakeups, |it: &Backup| &it.spec.availability_group),
-    );
+    let failovers = watches.namespaced(&any, stripped, on_request::<Failover>(wakeups));
+    let backups = watches.namespaced(&any, stripped, on_request::<Backup>(wakeups));
     let upgrades = watches.namespaced(&any, stripped, on_upgrade(upgrades));
     // An operator for one namespace has no right to read nodes. There it notices only by the
     // silence of an instance that its container has ended.
@@ -186,13 +178,14 @@ impl Stores {
     /// A text that changes when an object that the operator applies for a group is edited or
     /// deleted. `None`: not all kinds were listed.
     pub fn versions_of(&self, group: &Key) -> Option<String> {
-        let is_ours = |it: &Owned| it.group.as_ref() == Some(group);
-        let services = self.services.within(&group.0, |it| is_ours(&it.owned));
+        let is_ours = |owned: &Owned| owned.group.as_ref() == Some(group);
+        let services = self.services.within(&group.0, |service| is_ours(&service.owned));
         let others: Vec<_> =
             self.owned.iter().flat_map(|all| all.within(&group.0, is_ours)).collect();
         let all =
-            services.iter().map(|it| &it.owned.version).chain(others.iter().map(|it| &it.version));
-        self.owned.iter().all(Cache::was_listed).then(|| format!("{:?}", all.collect::<Vec<_>>()))
+            services.iter().map(|service| &service.owned).chain(others.iter().map(Arc::as_ref));
+        let versions: Vec<_> = all.map(|owned| &owned.version).collect();
+        self.owned.iter().all(Cache::was_listed).then(|| format!("{versions:?}"))
     }
 
     /// The StatefulSet of this name, if it belongs to a group.
@@ -413,8 +406,10 @@ fn on_pod(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, WatchedPod>) + use<
 fn on_claim(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, WatchedClaim>) + use<> {
     let wakeups = wakeups.clone();
     move |change| {
-        if change.affects(|claim| &claim.facts) {
-            change.last().iter().flat_map(|it| &it.group).for_each(|group| wakeups.notify(group));
+        if change.affects(|claim| &claim.facts)
+            && let Some(WatchedClaim { group: Some(group), .. }) = change.last()
+        {
+            wakeups.notify(group);
         }
     }
 }
@@ -428,24 +423,20 @@ fn on_owned<V>(
     let wakeups = wakeups.clone();
     move |change| {
         if change.before.is_some() && change.affects(|object| &owned(object).version) {
-            change
-                .last()
-                .iter()
-                .flat_map(|object| &owned(object).group)
-                .for_each(|group| wakeups.drift(group));
+            let group = change.last().and_then(|object| owned(object).group.as_ref());
+            group.into_iter().for_each(|group| wakeups.drift(group));
         }
     }
 }
 
 /// Wakes up the group that a `Failover` or a `Backup` names.
-fn on_request<K>(
+fn on_request<K: GroupRequest>(
     wakeups: &Wakeups,
-    group: fn(&K) -> &String,
 ) -> impl FnMut(WatchedChange<'_, DeserializeGuard<K>>) + use<K> {
     let wakeups = wakeups.clone();
     move |change| {
         if let Some(DeserializeGuard(Ok(request))) = change.last() {
-            wakeups.notify(&(change.key.0.clone(), group(request).clone()));
+            wakeups.notify(&(change.key.0.clone(), request.group_name().into()));
         }
     }
 }

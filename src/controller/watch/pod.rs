@@ -1,6 +1,9 @@
 //! The pod of a replica, as the watches observed it.
 
-use super::{objects::group_of, pod_errors::why_not_running};
+use super::{
+    objects::group_of,
+    pod_errors::{conditions, init_statuses, why_not_running},
+};
 use crate::{
     controller::runtime::wakeups::Key,
     decide::observation::Pod as PodFacts,
@@ -41,7 +44,7 @@ pub struct WatchedPod {
 }
 
 fn has_common_labels(pod: &Pod) -> bool {
-    let has = |(key, value): &(&str, &str)| pod.labels().get(*key).is_some_and(|it| it == value);
+    let has = |(key, value): &(&str, &str)| pod.labels().get(*key).is_some_and(|own| own == value);
     resources::COMMON_LABELS.iter().all(has)
 }
 
@@ -51,11 +54,8 @@ impl WatchedPod {
         let state = status.and_then(|status| status.state.as_ref());
         let running = state.and_then(|state| state.running.as_ref());
         let holds = |kind: &str| {
-            let mut conditions =
-                pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-            conditions
-                .find(|condition| condition.type_ == kind)
-                .map(|condition| condition.status == "True")
+            let found = conditions(&pod).find(|condition| condition.type_ == kind);
+            found.map(|condition| condition.status == "True")
         };
         let mut volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
         let copies_certificate =
@@ -90,19 +90,16 @@ impl WatchedPod {
         let started =
             if copies_certificate { started.and(pod.creation_timestamp()) } else { started };
         let times = pod.creation_timestamp().zip(started);
+        let address = pod.status.as_ref().and_then(|status| status.pod_ip.clone());
         Self {
             name: pod.name_any(),
             group: group_of(&pod.metadata),
-            address: pod
-                .status
-                .as_ref()
-                .and_then(|it| it.pod_ip.clone())
-                .filter(|address| !address.is_empty()),
+            address: address.filter(|address| !address.is_empty()),
             ready: !facts.deleting && holds("Ready") == Some(true),
             tls_secret: tls_secret(&pod),
             prepare_image: pod.annotations().get(resources::OWN_IMAGE).cloned(),
             restarted_at: pod.annotations().get(RESTARTED_AT).cloned(),
-            // Without a role it gets all labels again by which Services select it.
+            // A pod that lacks a common label counts as having no role, so that it is relabelled.
             role: pod.labels().get(resources::ROLE).filter(|_| has_common_labels(&pod)).cloned(),
             readable: pod.labels().get(resources::READABLE).is_some_and(|value| value == "true"),
             container: status.and_then(|status| status.container_id.clone()),
@@ -119,8 +116,7 @@ pub fn container(pod: &Pod) -> Option<&ContainerStatus> {
 }
 
 fn init_fails(pod: &Pod) -> bool {
-    let mut all = pod.status.iter().flat_map(|status| &status.init_container_statuses).flatten();
-    all.any(|init| {
+    init_statuses(pod).any(|init| {
         let mut ends = [&init.state, &init.last_state].into_iter().flatten();
         !init.ready
             && ends
@@ -130,12 +126,11 @@ fn init_fails(pod: &Pod) -> bool {
 }
 
 fn unready_sidecars(pod: &Pod) -> Vec<String> {
-    let lists =
-        pod.status.iter().flat_map(|it| [&it.init_container_statuses, &it.container_statuses]);
+    let containers = pod.status.iter().flat_map(|status| &status.container_statuses).flatten();
     // An init container that has done its work is ready.
-    let all = lists.flatten().flatten();
-    all.filter(|it| !it.ready && it.name != resources::CONTAINER)
-        .map(|it| it.name.clone())
+    let all = init_statuses(pod).chain(containers);
+    all.filter(|status| !status.ready && status.name != resources::CONTAINER)
+        .map(|status| status.name.clone())
         .collect()
 }
 

@@ -1,7 +1,7 @@
 //! Explains why a pod does not run, in Kubernetes' words.
 
 use crate::model::upgrade::{COPY_CONTAINER, WAIT_CONTAINER};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 
 /// Explains it from a pod and the status of its main container. Problems of init containers come
 /// first.
@@ -10,25 +10,17 @@ pub fn why_not_running(pod: &Pod, status: Option<&ContainerStatus>) -> String {
         [reason.as_deref(), message.as_deref()].into_iter().flatten().collect::<Vec<_>>().join(": ")
     };
     // A container that waits for an init container reports only that it waits.
-    let before =
-        pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten());
-    let stuck = before.filter_map(|status| Some((&status.name, status.state.as_ref()?))).find_map(
-        |(name, state)| {
-            let ended = state.terminated.as_ref().filter(|ended| ended.exit_code != 0);
-            let waits = state
-                .waiting
-                .as_ref()
-                .filter(|waits| waits.reason.as_deref() != Some("PodInitializing"));
-            let ended = ended.map(|ended| {
-                format!("{} (exit code {})", words(&ended.reason, &ended.message), ended.exit_code)
-            });
-            ended
-                .or_else(|| waits.map(|waits| words(&waits.reason, &waits.message)))
-                .map(|why| format!("{name}: {why}"))
-        },
-    );
-    if let Some(stuck) = stuck {
-        return stuck;
+    for init in init_statuses(pod) {
+        let Some(state) = &init.state else { continue };
+        if let Some(ended) = state.terminated.as_ref().filter(|ended| ended.exit_code != 0) {
+            let why = words(&ended.reason, &ended.message);
+            return format!("{}: {why} (exit code {})", init.name, ended.exit_code);
+        }
+        if let Some(waits) = &state.waiting
+            && waits.reason.as_deref() != Some("PodInitializing")
+        {
+            return format!("{}: {}", init.name, words(&waits.reason, &waits.message));
+        }
     }
     if let Some(state) = status.and_then(|status| status.state.as_ref()) {
         if let Some(waiting) = &state.waiting {
@@ -44,19 +36,23 @@ pub fn why_not_running(pod: &Pod, status: Option<&ContainerStatus>) -> String {
             return format!("{} (exit code {})", words(&ended.reason, &cause), ended.exit_code);
         }
     }
-    let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
-    let unscheduled = conditions
-        .into_iter()
-        .flatten()
-        .find(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
-    unscheduled.map_or_else(
-        || pod.status.as_ref().and_then(|status| status.phase.clone()).unwrap_or_default(),
-        |condition| {
-            let why = words(&condition.reason, &condition.message);
-            let hint = "; SQL Server pods need a Linux x86-64 node that matches spec.pod";
-            if why.contains("node affinity/selector") { why + hint } else { why }
-        },
-    )
+    let is_unscheduled = |condition: &&PodCondition| {
+        condition.type_ == "PodScheduled" && condition.status == "False"
+    };
+    let Some(unscheduled) = conditions(pod).find(is_unscheduled) else {
+        return pod.status.as_ref().and_then(|status| status.phase.clone()).unwrap_or_default();
+    };
+    let why = words(&unscheduled.reason, &unscheduled.message);
+    let hint = "; SQL Server pods need a Linux x86-64 node that matches spec.pod";
+    if why.contains("node affinity/selector") { why + hint } else { why }
+}
+
+pub fn conditions(pod: &Pod) -> impl Iterator<Item = &PodCondition> {
+    pod.status.iter().flat_map(|status| status.conditions.iter().flatten())
+}
+
+pub fn init_statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten())
 }
 
 /// The first fatal error in the end of a log, or else its last line. SQL Server writes the number
@@ -78,15 +74,13 @@ fn cause(log: &str) -> Option<String> {
 pub fn why_it_waits(pod: &Pod) -> String {
     // The kubelet sorts statuses by name, so a sidecar's can come first.
     let first = pod.spec.as_ref().and_then(|spec| spec.containers.first());
-    let mut statuses = pod.status.iter().flat_map(|it| it.container_statuses.iter().flatten());
-    let status = statuses.find(|it| first.is_none_or(|first| first.name == it.name));
+    let mut statuses =
+        pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    let status = statuses.find(|status| first.is_none_or(|first| first.name == status.name));
     let state = status.and_then(|status| status.state.as_ref());
     let began = state.is_some_and(|state| state.running.is_some() || state.terminated.is_some());
-    let mut inits =
-        pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten());
-    let waiter =
-        inits.find(|init| init.name == WAIT_CONTAINER).and_then(|init| init.state.as_ref());
-    if began || waiter.is_some_and(|state| state.running.is_some()) {
+    let waiter = init_statuses(pod).find(|init| init.name == WAIT_CONTAINER);
+    if began || waiter.and_then(|init| init.state.as_ref()?.running.as_ref()).is_some() {
         String::new()
     } else {
         why_not_running(pod, status)
@@ -95,10 +89,8 @@ pub fn why_it_waits(pod: &Pod) -> String {
 
 /// Whether the node of a user's own Job cannot pull Quorate's image.
 pub fn lacks_own_image(pod: &Pod) -> bool {
-    let mut inits =
-        pod.status.iter().flat_map(|status| status.init_container_statuses.iter().flatten());
-    let copy = inits.find(|init| init.name == COPY_CONTAINER);
-    let reason = copy.and_then(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
+    let copy = init_statuses(pod).find(|init| init.name == COPY_CONTAINER);
+    let reason = copy.and_then(|init| init.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     matches!(reason, Some("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull"))
 }
 

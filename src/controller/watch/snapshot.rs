@@ -59,19 +59,18 @@ impl Snapshot {
         let is_own = |service: &WatchedService| {
             service.owned.group.as_ref().is_some_and(|(_, name)| name == group.name.as_str())
         };
-        let is_shared =
-            |it: &WatchedService| it.database.as_ref().is_some_and(|name| *name != group.name);
-        let shared = stores.services.within(&group.namespace, |it| is_shared(it) && is_own(it));
-        let traffic_name = shared.first().and_then(|service| service.database.clone());
+        let own = stores.services.within(&group.namespace, is_own);
+        let mut names = own.iter().filter_map(|service| service.database.as_ref());
+        let traffic_name = names.find(|name| **name != group.name).cloned();
         let traffic_read_write = traffic_name.as_ref().and_then(|name| {
             let [read_write, _] = name.client_services();
-            service(read_write).filter(|it| is_own(it))
+            service(read_write).filter(|found| is_own(found))
         });
         let read_write = service(resources::read_write_service(group));
         Self {
             is_handed_over: read_write
                 .as_ref()
-                .is_some_and(|it| it.database.is_some() && !is_own(it)),
+                .is_some_and(|service| service.database.is_some() && !is_own(service)),
             traffic_name,
             traffic_read_write,
             pods: named.collect(),
@@ -108,7 +107,7 @@ impl Snapshot {
         let for_clients =
             [&self.read_write, &self.read_only, &self.traffic_read_write].into_iter().flatten();
         let selector = |service: &Option<Arc<WatchedService>>| {
-            service.as_ref().map(|it| (it.pod.clone(), it.selects_readers))
+            service.as_ref().map(|service| (service.pod.clone(), service.selects_readers))
         };
         Routed {
             read_write: read_write.and_then(|name| ReplicaName::new(name).ok()),
@@ -122,35 +121,27 @@ impl Snapshot {
                 .filter(|service| service.waits)
                 .map(|service| service.name.clone())
                 .collect(),
-            roles: self
-                .pods
-                .iter()
-                .filter_map(|(name, pod)| Some((name.clone(), pod.role.clone()?)))
-                .collect(),
-            readable: self
-                .pods
-                .iter()
-                .filter(|(_, pod)| pod.readable)
-                .map(|(name, _)| name.clone())
-                .collect(),
+            roles: self.of_pods(|pod| pod.role.clone()),
+            readable: self.of_pods(|pod| pod.readable.then_some(())).into_keys().collect(),
         }
+    }
+
+    /// One property of each pod that has it.
+    fn of_pods<T>(&self, part: impl Fn(&WatchedPod) -> Option<T>) -> BTreeMap<ReplicaName, T> {
+        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), part(pod)?))).collect()
     }
 
     /// Addresses of the pods that have one.
     pub fn addresses(&self) -> BTreeMap<ReplicaName, String> {
-        self.pods
-            .iter()
-            .filter_map(|(name, pod)| Some((name.clone(), pod.address.clone()?)))
-            .collect()
+        self.of_pods(|pod| pod.address.clone())
     }
 
     /// The pods and containers to which those addresses lead.
     pub fn origins(&self) -> BTreeMap<ReplicaName, Origin> {
-        let origin = |pod: &WatchedPod| {
+        self.of_pods(|pod| {
             let container = pod.container.clone().filter(|_| pod.facts.running);
             Some(Origin { pod: pod.facts.uid.clone()?, container })
-        };
-        self.pods.iter().filter_map(|(name, pod)| Some((name.clone(), origin(pod)?))).collect()
+        })
     }
 }
 
@@ -183,9 +174,9 @@ fn backups(stores: &Stores, group: &Group) -> Vec<Backup> {
         stores.backups.within(&group.namespace, |guarded| guarded.0.as_ref().is_ok_and(is_ours));
     let (finished, mut open): (Vec<_>, Vec<_>) =
         found.iter().flat_map(|guarded| &guarded.0).partition(|request| request.finished());
-    let taken = finished
-        .into_iter()
-        .filter(|it| it.status.as_ref().is_some_and(|status| status.point_in_time.is_some()));
+    let taken = finished.into_iter().filter(|backup| {
+        backup.status.as_ref().is_some_and(|status| status.point_in_time.is_some())
+    });
     open.sort_by_key(|request| (&request.metadata.creation_timestamp, &request.metadata.name));
     open.into_iter().take(MAX_REQUESTS).chain(taken).cloned().collect()
 }

@@ -34,12 +34,9 @@ pub fn job(desired: &DesiredUpgrade, attempt: u32, stage: &Group, until: i64) ->
         format!("--authorities={AUTHORITIES}/ca.crt"),
         format!("--password-file={CREDENTIALS}/admin"),
     ];
-    let with_data = stage.replicas.iter().filter(|(_, mode)| mode.holds_data());
-    arguments.extend(
-        with_data.map(|(name, _)| {
-            format!("--host={name}.{}.{OWN_NAMESPACE}.svc", replicas_service(stage))
-        }),
-    );
+    for (name, _) in stage.replicas.iter().filter(|(_, mode)| mode.holds_data()) {
+        arguments.push(format!("--host={name}.{}.{OWN_NAMESPACE}.svc", replicas_service(stage)));
+    }
     let mounts = [mount("credentials", CREDENTIALS), mount("authorities", AUTHORITIES)];
     let credentials =
         secret_volume("credentials", &operator_secret_name(stage.name.as_str()), &["admin"]);

@@ -29,14 +29,11 @@ pub struct Admission {
 }
 
 impl Reader for Admission {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, shared, is_steady, .. }: ReadContext<'_>) {
         let group = &observation.group;
         let outdated = observation.wanted().filter(|(_, replica)| replica.pod.outdated);
-        let one_of_each: BTreeMap<_, _> = outdated.map(|(name, it)| (it.mode, name)).collect();
+        let one_of_each: BTreeMap<_, _> =
+            outdated.map(|(name, replica)| (replica.mode, name)).collect();
         if self.generation != group.generation || one_of_each.is_empty() {
             *self = Self { generation: group.generation, ..Self::default() };
         }
@@ -89,8 +86,8 @@ pub async fn check_successor(
     replica: &ReplicaName,
 ) -> Result<(), Error> {
     let group = &observation.group;
-    let Some(mode) = observation.replicas.get(replica).map(|it| it.mode) else { return Ok(()) };
-    match refusal_of_pod(kube, group, mode, replica).await {
+    let Some(observed) = observation.replicas.get(replica) else { return Ok(()) };
+    match refusal_of_pod(kube, group, observed.mode, replica).await {
         Ok(Some(why)) => Err(Error::Refused(format!("its successor would be refused: {why}"))),
         Err(error) if observation.settled_primary().is_some() => Err(error),
         Ok(None) | Err(_) => Ok(()),

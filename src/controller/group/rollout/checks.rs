@@ -59,10 +59,6 @@ impl<S: Subject> Default for Checks<S> {
 }
 
 impl<S: Subject> Reader for Checks<S> {
-    fn is_due(&self) -> bool {
-        false
-    }
-
     async fn read(&mut self, ReadContext { observation, shared, .. }: ReadContext<'_>) {
         self.ask(&shared.kube, &observation.group).await;
         S::answers(&mut observation.update).clone_from(&self.known);
@@ -104,10 +100,7 @@ impl<S: Subject> Checks<S> {
     /// Polls the running check Jobs in the background, and stores their results.
     async fn ask(&mut self, kube: &Kube, group: &Group) {
         if self.of != S::of(group) {
-            let old = std::mem::take(&mut self.known)
-                .into_keys()
-                .map(|subject| subject.job(&self.of, group))
-                .collect();
+            let old = self.known.keys().map(|subject| subject.job(&self.of, group)).collect();
             *self = Self { of: S::of(group), old, ..Self::default() };
         }
         let is_open = |check: &ImageCheck| {
@@ -127,14 +120,11 @@ impl<S: Subject> Checks<S> {
                 let mut answers = BTreeMap::new();
                 for (job, subject) in open {
                     // If the Job cannot be read, the error becomes the message in the status.
-                    let answer = kube.job(&namespace, &job, &uid).await;
-                    answers.insert(
-                        subject,
-                        answer.map_or_else(
-                            |error| Some(ImageCheck::Runs(error.to_string())),
-                            S::state,
-                        ),
-                    );
+                    let check = match kube.job(&namespace, &job, &uid).await {
+                        Ok((view, _)) => S::state(view),
+                        Err(error) => Some(ImageCheck::Runs(error.to_string())),
+                    };
+                    answers.insert(subject, check);
                 }
                 Some(answers)
             }

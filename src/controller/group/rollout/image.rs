@@ -41,25 +41,20 @@ impl Subject for String {
     }
 
     fn state(job: JobView) -> Option<ImageCheck> {
-        state(job)
+        Some(match job {
+            JobView::Absent => return None,
+            JobView::Complete(output, _) => ImageCheck::Works(version(&output)),
+            // If `sqlservr` ignores the request to print its version, it asks for the licence
+            // agreement instead. That output also proves that the image runs.
+            JobView::Failed(output) if output.contains("End-User License Agreement") => {
+                ImageCheck::Works(String::new())
+            }
+            JobView::Failed(output) => fails(output),
+            JobView::Running(Err(refused)) if refused.is_empty() => ImageCheck::Runs(refused),
+            JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
+            JobView::Running(Ok(pod)) => of_pod(&pod),
+        })
     }
-}
-
-/// The result of the image check, from the state of its Job. `None`: the Job does not exist.
-fn state(job: JobView) -> Option<ImageCheck> {
-    Some(match job {
-        JobView::Absent => return None,
-        JobView::Complete(output, _) => ImageCheck::Works(version(&output)),
-        // If `sqlservr` ignores the request to print its version, it asks for the licence agreement
-        // instead. That output also proves that the image runs.
-        JobView::Failed(output) if output.contains("End-User License Agreement") => {
-            ImageCheck::Works(String::new())
-        }
-        JobView::Failed(output) => fails(output),
-        JobView::Running(Err(refused)) if refused.is_empty() => ImageCheck::Runs(refused),
-        JobView::Running(Err(refused)) => ImageCheck::Untried(refused),
-        JobView::Running(Ok(pod)) => of_pod(&pod),
-    })
 }
 
 fn of_pod(pod: &Pod) -> ImageCheck {

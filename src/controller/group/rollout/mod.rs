@@ -22,7 +22,7 @@ use crate::{
         reason::{Effect, Severity},
         rollout::template,
     },
-    k8s::{self, Kube, manager},
+    k8s::{Kube, manager},
     model::{Group, Mode, ReplicaName, group::Pods, hibernation::HibernationPhase},
     resources,
 };
@@ -40,7 +40,7 @@ pub struct Rollout {
     /// from the current spec only during a rolling update.
     settled: Option<Arc<Group>>,
     /// Whether this process has read the previous pod settings from the StatefulSet's annotation.
-    has_recalled: bool,
+    pub has_recalled: bool,
     /// The attempts to save the previous pod settings in the StatefulSet's annotation. `None`:
     /// there is nothing to save.
     unsaved: Option<Tries>,
@@ -55,10 +55,6 @@ impl Rollout {
     /// The previous pod settings: those that all pods had when they were last healthy.
     pub fn settled_pods(&self) -> Option<&Pods> {
         self.settled.as_ref().map(|group| &group.pods)
-    }
-
-    pub fn has_recalled(&self) -> bool {
-        self.has_recalled
     }
 
     /// The state of the rolling update, for the observation. `Timers` later adds how long the group
@@ -129,52 +125,45 @@ impl Rollout {
     /// Loads the previous pod settings from the StatefulSet's annotation, once after the operator
     /// starts. If the StatefulSet was re-created, schedules writing the annotation again.
     pub async fn recall(&mut self, shared: &Shared, group: &Group, failures: &mut Failures) {
-        let kube = &shared.kube;
-        let set = shared.stores.set(&group.namespace, &group.name.stateful_set(Mode::Synchronous));
-        if let Some(uid) = set.and_then(|it| it.version.0.clone())
+        let name = group.name.stateful_set(Mode::Synchronous);
+        let set = shared.stores.set(&group.namespace, &name);
+        if let Some(uid) = set.and_then(|set| set.version.0.clone())
             && self.set.replace(uid.clone()).is_some_and(|old| old != uid)
             && self.settled.is_some()
         {
             self.unsaved = Some(Tries::first());
         }
-        if !self.has_recalled {
-            let error = self.read(kube, group).await.err();
-            failures.work(PREVIOUS_SETTINGS_TITLE, error.map(|error| error.to_string()));
+        if self.has_recalled {
+            return;
         }
+        let stored =
+            shared.kube.annotation_of_set(&group.namespace, &name, resources::FORMER).await;
+        failures.result(PREVIOUS_SETTINGS_TITLE, &stored);
+        let Ok(stored) = stored else { return };
+        let pods = stored.and_then(|json| serde_json::from_str(&json).ok());
+        self.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));
+        self.has_recalled = true;
     }
 
     /// Saves the previous pod settings in the StatefulSet's annotation if they have changed. The
     /// next operator process needs them if the spec is edited while no operator runs.
     pub async fn store(&mut self, kube: &Kube, group: &Group, failures: &mut Failures) {
-        if self.has_recalled
-            && let Some(tries) = self.unsaved.filter(|tries| tries.is_due())
-        {
-            let error = self.save(kube, group, tries).await.err();
-            failures.work(PREVIOUS_SETTINGS_TITLE, error.map(|error| error.to_string()));
+        if !self.has_recalled || !self.is_due() {
+            return;
+        }
+        self.unsaved = self.unsaved.map(Tries::again);
+        let settled = serde_json::to_string(&self.settled_pods()).unwrap_or_default();
+        let saved =
+            kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await;
+        failures.result(PREVIOUS_SETTINGS_TITLE, &saved);
+        if saved == Ok(true) {
+            self.unsaved = None;
         }
     }
 
     /// Whether an attempt to store the previous pod settings is due.
     pub fn is_due(&self) -> bool {
         self.unsaved.is_some_and(Tries::is_due)
-    }
-
-    async fn read(&mut self, kube: &Kube, group: &Group) -> Result<(), k8s::Error> {
-        let set = group.name.stateful_set(Mode::Synchronous);
-        let former = kube.annotation_of_set(&group.namespace, &set, resources::FORMER).await?;
-        let pods = former.and_then(|former| serde_json::from_str(&former).ok());
-        self.settled = pods.map(|pods| Arc::new(Group { pods, ..group.clone() }));
-        self.has_recalled = true;
-        Ok(())
-    }
-
-    async fn save(&mut self, kube: &Kube, group: &Group, tries: Tries) -> Result<(), k8s::Error> {
-        self.unsaved = Some(tries.again());
-        let settled = serde_json::to_string(&self.settled_pods()).unwrap_or_default();
-        if kube.apply_to_existing(&resources::former(group, &settled), manager::FORMER).await? {
-            self.unsaved = None;
-        }
-        Ok(())
     }
 
     /// Makes the current pod settings the new baseline (the "previous settings") once all pods have

@@ -39,20 +39,17 @@ pub fn between(
     let failed = |status: &AvailabilityGroupStatus| {
         Some(status.update.as_ref()?.failed.as_ref()?.name.clone())
     };
-    if let Some(update) = after
-        .update
-        .as_ref()
-        .filter(|update| update.failed.is_some() && failed(before) != failed(after))
+    if let Some(update) = &after.update
+        && update.failed.is_some()
+        && failed(before) != failed(after)
     {
         events.push((Reason::UpdateStopped, update.message.clone()));
     }
     if let (Some(old), Some(new)) = (in_force(before), in_force(after))
         && old != new
     {
-        events.push((
-            Reason::CommitQuorumChanged,
-            format!("commit quorum changed from {old} to {new}; {OTHER_QUORUM}"),
-        ));
+        let message = format!("commit quorum changed from {old} to {new}; {OTHER_QUORUM}");
+        events.push((Reason::CommitQuorumChanged, message));
     }
     events
 }
@@ -89,7 +86,7 @@ pub fn passwords(
             "every replica has the password of {login} from resourceVersion {version} of its Secret"
         )
     };
-    changed.map(|it| (Reason::PasswordChanged, message(it))).collect()
+    changed.map(|entry| (Reason::PasswordChanged, message(entry))).collect()
 }
 
 /// The event for a rolling update that has just ended, with its duration and that of the
@@ -146,20 +143,17 @@ fn replicas(
 ) -> Vec<(Reason, String)> {
     let mut events = Vec::new();
     for replica in &after.replicas {
+        let name = &replica.name;
         let old = before.replicas.iter().find(|old| old.name == replica.name);
         let is_reported =
             |database: &&String| old.is_some_and(|old| old.reseeding.contains(*database));
         for database in replica.reseeding.iter().filter(|database| !is_reported(database)) {
-            events.push((
-                Reason::Reseeding,
-                format!(
-                    "{database} is being reseeded to {}: that copy cannot catch up from the log",
-                    replica.name
-                ),
-            ));
+            let message = format!(
+                "{database} is being reseeded to {name}: that copy cannot catch up from the log"
+            );
+            events.push((Reason::Reseeding, message));
         }
         let number = replica.sequence_number.as_deref().unwrap_or("?");
-        let name = &replica.name;
         let role = role(replica);
         let returns = |old: &ReplicaStatus| {
             !old.connected && !self::role(old).is_empty() && !new.contains(&name.as_str())
@@ -169,10 +163,8 @@ fn replicas(
             // Only a replica that had no status or had role NONE is reported as added. A replica
             // that was unreachable may have been a member all along.
             old if old.is_none_or(|old| self::role(old) == "NONE") => {
-                events.push((
-                    Reason::ReplicaAdded,
-                    format!("{name} joined the group as {role} at {number}"),
-                ));
+                let message = format!("{name} joined the group as {role} at {number}");
+                events.push((Reason::ReplicaAdded, message));
             }
             Some(old) if replica.connected && role == "SECONDARY" && returns(old) => {
                 let primary = after.primary.as_deref().unwrap_or("the primary");
@@ -181,15 +173,12 @@ fn replicas(
             _ => {}
         }
     }
-    let gone = before
-        .replicas
-        .iter()
-        .filter(|old| !after.replicas.iter().any(|replica| replica.name == old.name));
-    events.extend(
-        gone.map(|old| {
-            (Reason::ReplicaRemoved, format!("{} was removed from the group", old.name))
-        }),
-    );
+    for old in &before.replicas {
+        if !after.replicas.iter().any(|replica| replica.name == old.name) {
+            events
+                .push((Reason::ReplicaRemoved, format!("{} was removed from the group", old.name)));
+        }
+    }
     events
 }
 

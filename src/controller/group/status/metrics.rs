@@ -41,7 +41,7 @@ pub fn samples(
     if observation.is_stopped() {
         // No restore drill runs in a hibernated group, so condition `Proven` must raise no alert.
         let mut conditions = status.conditions.clone();
-        conditions.retain(|it| it.type_ != ConditionType::Proven.to_string());
+        conditions.retain(|condition| condition.type_ != ConditionType::Proven.to_string());
         return of_conditions(&conditions, wall);
     }
     let mut samples = of_conditions(&status.conditions, wall);
@@ -65,7 +65,7 @@ pub fn samples(
         }));
     }
     for database in &status.databases {
-        let imported = database.import.as_ref().and_then(|it| it.last_backup.as_ref());
+        let imported = database.import.as_ref().and_then(|import| import.last_backup.as_ref());
         samples.extend(imported.map(|last| {
             let lag = seconds(&Time(wall)) - seconds(last);
             Sample::new(Metric::ImportLag, [("database", &database.name)], lag)
@@ -84,26 +84,21 @@ fn of_group(status: &AvailabilityGroupStatus) -> Vec<Sample> {
     let version = status.version.clone().unwrap_or_default();
     let mut samples =
         vec![Sample::new(Metric::Info, [("primary", &primary), ("version", &version)], 1.0)];
-    let warnings = status.warnings.iter();
-    samples.extend(
-        warnings.map(|warning| Sample::new(Metric::Warning, [("reason", &warning.reason)], 1.0)),
-    );
+    for warning in &status.warnings {
+        samples.push(Sample::new(Metric::Warning, [("reason", &warning.reason)], 1.0));
+    }
     let outdated = status.update.as_ref().map_or(0, |update| update.pods.len());
     samples.push(Sample::new(Metric::OutdatedPods, [], outdated as f64));
-    let last = status.last_failover.as_ref().and_then(|last| Some((last, last.at.as_ref()?)));
-    samples.extend(
-        last.map(|(last, at)| {
-            Sample::new(Metric::LastFailover, [("kind", &last.kind)], seconds(at))
-        }),
-    );
+    if let Some(last) = &status.last_failover
+        && let Some(at) = &last.at
+    {
+        samples.push(Sample::new(Metric::LastFailover, [("kind", &last.kind)], seconds(at)));
+    }
     let drill = status.backup.as_ref().and_then(|backup| backup.drill.as_ref()?.restored.seconds);
     samples.extend(drill.map(|seconds| Sample::new(Metric::DrillRestore, [], seconds as f64)));
-    let parts = status.last_failover.iter().flat_map(|last| &last.steps);
-    samples.extend(
-        parts.map(|part| {
-            Sample::new(Metric::LastFailoverPart, [("part", &part.name)], part.seconds)
-        }),
-    );
+    for part in status.last_failover.iter().flat_map(|last| &last.steps) {
+        samples.push(Sample::new(Metric::LastFailoverPart, [("part", &part.name)], part.seconds));
+    }
     samples
 }
 
@@ -111,11 +106,8 @@ fn of_twin(report: &TwinReport) -> Vec<Sample> {
     let mut samples: Vec<_> =
         report.era.map(|era| Sample::new(Metric::TwinEra, [], era as f64)).into_iter().collect();
     for (database, lag) in &report.lag {
-        samples.push(Sample::new(
-            Metric::TwinLag,
-            [("database", &database.to_string())],
-            *lag as f64,
-        ));
+        let labels = [("database", &database.to_string())];
+        samples.push(Sample::new(Metric::TwinLag, labels, *lag as f64));
     }
     for (database, (unsent, held)) in &report.queues {
         let labels = [("database", &database.to_string())];
@@ -130,17 +122,11 @@ fn of_replicas(observation: &Observation) -> Vec<Sample> {
     let mut samples = Vec::new();
     for (name, replica) in &observation.replicas {
         let label = ("replica", &name.to_string());
-        samples.push(Sample::new(
-            Metric::ReplicaSilent,
-            [label],
-            observation.silence(replica).as_secs_f64(),
-        ));
-        samples.extend(
-            replica
-                .pod
-                .certificate_ends
-                .map(|ends| Sample::new(Metric::CertificateEnd, [label], ends as f64)),
-        );
+        let silence = observation.silence(replica).as_secs_f64();
+        samples.push(Sample::new(Metric::ReplicaSilent, [label], silence));
+        if let Some(ends) = replica.pod.certificate_ends {
+            samples.push(Sample::new(Metric::CertificateEnd, [label], ends as f64));
+        }
         let copies = observation.member(name).into_iter().flat_map(|group| &group.databases);
         for (database, copy) in copies.filter(|(_, copy)| copy.local.is_some()) {
             let labels = [label, ("database", &database.to_string())];

@@ -94,7 +94,7 @@ pub fn status(
 ) -> AvailabilityGroupStatus {
     // A running group keeps its previous `observedGeneration` until the Kubernetes objects for the
     // new spec have been applied.
-    let unapplied = !observation.is_applied() && observation.has_served() && spec.error().is_none();
+    let unapplied = !observation.is_applied() && observation.has_served() && spec.error.is_none();
     let generation = match before.and_then(|status| status.observed_generation) {
         Some(applied) if unapplied || observation.postponed => applied,
         _ => object.metadata.generation.unwrap_or_default(),
@@ -106,17 +106,18 @@ pub fn status(
     };
     let of_twin = decide::twin::report(observation);
     let mut diagnosis = report.diagnosis.clone();
-    let mut conditions = conditions(report, spec.error());
+    let mut conditions = conditions(report, spec.error.as_deref());
     conditions.extend(backups::conditions(observation, before, &mut diagnosis));
     of_twin.iter().for_each(|twin| diagnosis.note(ConditionType::TwinFollows, &twin.message));
     conditions.extend(of_twin.as_ref().map(twin::follows));
     conditions.extend(backups::imported(observation));
-    let invalid = spec.error().map(|error| Warning::new(Reason::InvalidSpec, &error.into()));
+    let invalid = spec.error.as_ref().map(|error| Warning::new(Reason::InvalidSpec, &error.into()));
     let kept = if observation.group.failover_only { before } else { None };
     let old = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     let finding = only_copies::of(observation);
     let is_fresh = !matches!(finding, Search::NotRead) || observation.is_stopped();
-    let is_fresh = is_fresh && !observation.replicas.values().any(|it| it.probe_is_outdated);
+    let is_fresh =
+        is_fresh && !observation.replicas.values().any(|replica| replica.probe_is_outdated);
     AvailabilityGroupStatus {
         only_copies: match finding {
             Search::NotRetired => None,
@@ -160,7 +161,7 @@ pub fn status(
         }),
         session_timeout_set: session_timeout::remembered(observation)
             .and_then(|seconds| seconds.try_into().ok()),
-        last_valid_spec: spec.last_valid().cloned(),
+        last_valid_spec: spec.last_valid.clone(),
         objects_checksum: None,
         warnings: [
             invalid.into_iter().collect(),
@@ -182,7 +183,7 @@ pub fn status(
 pub fn refused(
     object: &AvailabilityGroup,
     reason: Reason,
-    message: &Message,
+    why: &str,
     wall: Timestamp,
 ) -> AvailabilityGroupStatus {
     let before = object.status.clone().unwrap_or_default();
@@ -190,13 +191,8 @@ pub fn refused(
     AvailabilityGroupStatus {
         observed_generation: Some(generation),
         failover: Some(reason.to_string()),
-        conditions: renew(
-            &before.conditions,
-            stalled(reason, &message.to_string()),
-            generation,
-            wall,
-        ),
-        diagnosis: Some(Diagnosis::new(message)),
+        conditions: renew(&before.conditions, stalled(reason, why), generation, wall),
+        diagnosis: Some(Diagnosis::new(&Message::from(why))),
         election: None,
         upgrade: None,
         hibernation: None,
@@ -223,22 +219,22 @@ fn conditions(report: &Report, spec_error: Option<&str>) -> Vec<Condition> {
 fn failover_word(report: &Report) -> String {
     let ready =
         report.conditions.iter().find(|condition| condition.kind == ConditionType::FailoverReady);
-    ready
-        .map_or(
-            "Unknown",
-            |ready| if ready.status == Some(true) { "Ready" } else { ready.reason.as_str() },
-        )
-        .into()
+    match ready {
+        Some(ready) if ready.status == Some(true) => "Ready".into(),
+        Some(ready) => ready.reason.as_str().into(),
+        None => "Unknown".into(),
+    }
 }
 
 /// `status.replicas`. A replica that does not answer still has the databases that it had last.
 fn replicas(observation: &Observation, report: &Report, before: Before<'_>) -> Vec<ReplicaStatus> {
+    let old_lines = before.iter().flat_map(|status| &status.replicas);
     let mut lines = report.replicas.clone();
     for line in &mut lines {
         let name = ReplicaName::new(&line.name).ok();
         if name.is_some_and(|name| observation.facts(&name).is_none()) {
-            let old = before.iter().flat_map(|it| &it.replicas).filter(|it| it.name == line.name);
-            line.unreplicated.extend(old.flat_map(|it| it.unreplicated.clone()));
+            let old = old_lines.clone().filter(|old| old.name == line.name);
+            line.unreplicated.extend(old.flat_map(|old| old.unreplicated.clone()));
             line.unreplicated.sort();
             line.unreplicated.dedup();
         }
@@ -363,8 +359,9 @@ pub fn last_failover(
     let last = before.and_then(|status| status.last_failover.as_ref()?.at.as_ref());
     // The first election after waking from hibernation is reported as a restart, not as an
     // unplanned failover.
-    let wakes = observation.hibernation.as_ref().is_some_and(|it| {
-        it.phase == HibernationPhase::Waking && (last.is_none() || last < it.since.as_ref())
+    let wakes = observation.hibernation.as_ref().is_some_and(|hibernation| {
+        hibernation.phase == HibernationPhase::Waking
+            && (last.is_none() || last < hibernation.since.as_ref())
     });
     let kind = match (&record.cause.forced, record.cause.planned) {
         (Some(_), _) => "Forced",
