@@ -65,6 +65,11 @@ pub(super) trait RestoreWatcher: Sync {
     fn progress(&self, index: usize, percent: f64);
 
     fn restored(&self, _index: usize) {}
+
+    /// Does what the error of a RESTORE means for the copy, and returns the error to report.
+    async fn refused(&self, _index: usize, error: BackupError) -> BackupError {
+        error
+    }
 }
 
 /// The copy of one database on one instance. It need not exist yet.
@@ -106,33 +111,29 @@ impl RestoredCopy<'_> {
         Ok(if is_new { files.iter().map(|file| file.bytes).sum() } else { 0 })
     }
 
-    /// Restores the backups in their order. A full backup replaces the copy. An error comes with the
-    /// index of its backup.
+    /// Restores the backups in their order. A full backup replaces the copy.
     pub async fn catch_up(
         &self,
         backups: Vec<MissingBackup<'_>>,
         watcher: &impl RestoreWatcher,
-    ) -> Result<(), (usize, BackupError)> {
-        let Self { pod, at, site, name, .. } = *self;
+    ) -> BackupResult<()> {
         let mut may_have_stopped = false;
         for (index, MissingBackup { statement, title }) in backups.into_iter().enumerate() {
             let stops = statement.stop.is_some();
             let progress = |percent| watcher.progress(index, percent);
-            let restore = async {
-                progress(0.0);
-                if statement.kind == BackupKind::Full && site.databases.contains_key(name) {
-                    self.discard("the backups do not lead on from it").await?;
-                }
-                watcher.mark(index).await?;
-                pod.log(format!("restoring {name} from {title} on {}", at.replica()));
-                CopySession { copy: self, progress: &progress }.apply(statement).await
-            };
-            match restore.await {
+            progress(0.0);
+            if statement.kind == BackupKind::Full && self.site.databases.contains_key(self.name) {
+                self.discard("the backups do not lead on from it").await?;
+            }
+            watcher.mark(index).await?;
+            self.pod.log(format!("restoring {} from {title} on {}", self.name, self.at.replica()));
+            let session = CopySession { copy: self, progress: &progress };
+            match session.apply(statement).await {
+                Ok(()) => watcher.restored(index),
                 // The point in time was reached in the previous log backup.
                 Err(error) if may_have_stopped && error.is(TOO_LATE) => break,
-                restored => restored.map_err(|error| (index, error.during(&title)))?,
+                Err(error) => return Err(watcher.refused(index, error.during(title)).await),
             }
-            watcher.restored(index);
             may_have_stopped = stops;
         }
         Ok(())

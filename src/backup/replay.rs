@@ -326,7 +326,7 @@ impl<'a> Replay<'a> {
             backups.push(self.missing(step).await.map_err(|error| self.of_database(error))?);
         }
         let watcher = ReplayWatcher { replay: self, at, done };
-        self.copy(at, site).catch_up(backups, &watcher).await.map_err(|(_, mut error)| {
+        self.copy(at, site).catch_up(backups, &watcher).await.map_err(|mut error| {
             if error.is(&[ROLLED_BEYOND]) {
                 let cause = format!("{}: a primary's clock was ahead", error.message.cause());
                 let remedy = "choose an earlier or later point in time, or none";

@@ -359,7 +359,7 @@ impl From<Result<(), Error>> for Ended {
     fn from(answer: Result<(), Error>) -> Self {
         let outcome = match &answer {
             Ok(()) => Outcome::Done,
-            Err(Error::Retry(_)) => Outcome::NotSent,
+            Err(Error::Retry(_) | Error::Untrusted(_)) => Outcome::NotSent,
             Err(error) if error.is_doubtful() => Outcome::Lost,
             Err(_) => Outcome::Refused,
         };

@@ -7,6 +7,9 @@ pub enum Error {
     /// sent. The caller may try again.
     #[error("not sent: {0}")]
     Retry(String),
+    /// The batch was not run, because the certificate of the instance was rejected for this reason.
+    #[error("not sent: {0}")]
+    Untrusted(&'static str),
     /// The instance returned an error, and what the batch asked for did not happen. The caller has
     /// to probe the instance before it does anything else.
     #[error("{0}")]
@@ -108,7 +111,7 @@ impl Error {
     pub fn number(&self) -> Option<i32> {
         match self {
             Self::Refused(refusal) => Some(refusal.number),
-            Self::Retry(_) | Self::Lost(_) => None,
+            Self::Retry(_) | Self::Untrusted(_) | Self::Lost(_) => None,
         }
     }
 
@@ -140,7 +143,7 @@ impl Error {
 
     /// Whether the operator has rejected the certificate of the instance.
     pub fn is_untrusted(&self) -> bool {
-        matches!(self, Self::Retry(why) if CERTIFICATES.iter().any(|(_, explanation)| why == explanation))
+        matches!(self, Self::Untrusted(_))
     }
 
     /// Whether the instance refuses every login because scripts upgrade its system databases.
@@ -161,7 +164,7 @@ impl Error {
     /// Whether the same batch may succeed a moment later.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::Retry(_) => true,
+            Self::Retry(_) | Self::Untrusted(_) => true,
             Self::Refused(refusal) => {
                 TRANSIENT.contains(&refusal.number) || refusal.number == guard::BUSY
             }
@@ -172,7 +175,7 @@ impl Error {
     /// Whether the effect may have happened, or may still happen.
     pub fn is_doubtful(&self) -> bool {
         match self {
-            Self::Retry(_) => false,
+            Self::Retry(_) | Self::Untrusted(_) => false,
             Self::Refused(refusal) => refusal.class >= 20 || DOUBTFUL.contains(&refusal.number),
             Self::Lost(_) => true,
         }
@@ -192,23 +195,11 @@ pub(super) fn while_running(error: tiberius::error::Error) -> Error {
 const CERTIFICATES: [(&[&str], &str); 4] = [
     (
         &["UnknownIssuer", "BadSignature"],
-        "its certificate is signed by a CA that is not in the group's TLS Secret. To fix: put the \
-         issuer of tls.crt in ca.crt",
+        "its certificate is signed by a CA that is not in the group's TLS Secret",
     ),
-    (
-        &["Expired", "certificate expired"],
-        "its certificate has expired. To fix: renew tls.crt in the group's TLS Secret",
-    ),
-    (
-        &["NotValidForName", "not valid for name"],
-        "its certificate names other hosts. To fix: reissue tls.crt in the group's TLS Secret for \
-         *.<group>-replicas.<namespace>.svc",
-    ),
-    (
-        &["invalid peer certificate"],
-        "its certificate is not valid for this server. To fix: correct tls.crt and ca.crt in the \
-         group's TLS Secret",
-    ),
+    (&["Expired", "certificate expired"], "its certificate has expired"),
+    (&["NotValidForName", "not valid for name"], "its certificate names other hosts"),
+    (&["invalid peer certificate"], "its certificate is not valid for this server"),
 ];
 
 /// Translates an error of the driver that occurred while connecting.
@@ -219,7 +210,7 @@ pub(super) fn while_connecting(error: tiberius::error::Error) -> Error {
             let text = other.to_string();
             let known =
                 CERTIFICATES.iter().find(|(words, _)| words.iter().any(|word| text.contains(word)));
-            Error::Retry(known.map_or(text, |(_, explanation)| (*explanation).to_string()))
+            known.map_or(Error::Retry(text), |(_, explanation)| Error::Untrusted(explanation))
         }
     }
 }

@@ -187,14 +187,7 @@ impl Pending<'_> {
     async fn restore(&mut self) -> BackupResult<()> {
         self.began = Instant::now();
         let backups = self.sets.iter().map(|set| self.missing(set)).collect();
-        let Err((index, error)) = self.copy.catch_up(backups, self).await else { return Ok(()) };
-        if error.is(WAS_INTERRUPTED) && self.may_restart_from_full() {
-            self.copy.discard("SQL Server refused to resume it").await?;
-        }
-        let Some(set) = self.sets.get(index) else { return Err(error) };
-        let error = with_remedy(set, error);
-        self.note_refusal(set, &error, self.began.elapsed());
-        Err(error)
+        self.copy.catch_up(backups, self).await
     }
 
     /// Whether a copy whose restore was interrupted may be dropped and restored again from a full
@@ -241,6 +234,19 @@ impl RestoreWatcher for Pending<'_> {
             }
             None => Activity::RestoringLog,
         });
+    }
+
+    async fn refused(&self, index: usize, error: BackupError) -> BackupError {
+        if error.is(WAS_INTERRUPTED)
+            && self.may_restart_from_full()
+            && let Err(error) = self.copy.discard("SQL Server refused to resume it").await
+        {
+            return error;
+        }
+        let Some(set) = self.sets.get(index) else { return error };
+        let error = with_remedy(set, error);
+        self.note_refusal(set, &error, self.began.elapsed());
+        error
     }
 
     fn restored(&self, index: usize) {

@@ -270,7 +270,7 @@ impl StageRestore<'_> {
         let full = self.missing.iter().find(|receipt| receipt.files.kind == BackupKind::Full);
         copy::check_free_space(at, site, copy.check(site.major, full.map(backup)).await?)?;
         let backups = self.missing.iter().map(backup).collect();
-        copy.catch_up(backups, self).await.map_err(|(_, error)| error)
+        copy.catch_up(backups, self).await
     }
 }
 

@@ -76,7 +76,7 @@ impl SourceArguments {
     pub fn explain(&self, error: &Error) -> String {
         let (host, port) = &self.server;
         let (cause, remedy) = match error {
-            _ if error.is_untrusted() => (
+            Error::Untrusted(_) => (
                 "its certificate is from an unknown CA, has expired or names another host".into(),
                 "use the name in the certificate and pass its CA as --ca-file; for SQL Server's \
                  self-signed certificate, pass --trust-server-certificate",

@@ -78,6 +78,7 @@ impl Client {
             if !error.is_transient() || Instant::now() + CONNECT_RETRY_DELAY > patience {
                 return Err(match error {
                     Error::Retry(why) => why,
+                    Error::Untrusted(why) => why.into(),
                     other => other.to_string(),
                 });
             }

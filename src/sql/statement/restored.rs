@@ -201,7 +201,7 @@ fn join(group: &GroupName, database: &DatabaseName, owner: CopyOwner<'_>) -> Vec
     let lines = [
         owner.only_in_role(group, only_where_it_follows),
         owner.only_own(database),
-        block(&is(database, RESTORING), &[join]),
+        block(&is(database, RESTORING), &[join, end_mark.clone()]),
         block(&is(database, "d.replica_id IS NOT NULL"), &[end_mark]),
     ];
     before.into_iter().chain([locked(RunAs::Admin, &lines).within(30)]).collect()

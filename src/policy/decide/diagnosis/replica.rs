@@ -7,12 +7,12 @@ use crate::{
         diagnose::{View, list},
         health,
         maintain::databases,
-        observation::{Replica, ServerHealth},
+        observation::{Probe, Replica, ServerHealth, Unasked},
         pages,
         timing::{CONTAINER_START_TIMEOUT, NODE_LOSS_TIMEOUT},
         volumes,
     },
-    model::{DatabaseName, ReplicaName, diagnosis::Remedy, group::HealthCheckLevel},
+    model::{DatabaseName, Group, ReplicaName, diagnosis::Remedy, group::HealthCheckLevel},
 };
 use std::time::Duration;
 
@@ -62,6 +62,16 @@ fn of_silent(view: &View<'_>, name: &ReplicaName, replica: &Replica) -> Vec<Reme
     if replica.health.diagnosis == Some(ServerHealth::Unanswered) {
         let action = format!("restart {name}, which accepts connections and answers none");
         return vec![end_pod(view, name, action)];
+    }
+    let is_untrusted =
+        matches!(replica.probe, Probe::Silent { unasked: Some(Unasked::Certificate), .. });
+    // Quorate itself restarts a pod whose Secret has a newer certificate.
+    if is_untrusted && !pod.old_certificate {
+        let Group { name, namespace, .. } = &view.observation.group;
+        return vec![Remedy::by_hand(format!(
+            "give the group's TLS Secret a tls.crt that is valid now and names \
+             *.{name}-replicas.{namespace}.svc, and its issuer in ca.crt"
+        ))];
     }
     if !lasts || replica.lacks_access().is_some() || replica.is_in_upgrade() {
         return vec![];
