@@ -13,22 +13,19 @@ use std::fmt::Display;
 /// All get the same `observedGeneration`. Conditions that are not in `wanted` disappear.
 pub fn renew(
     before: &[Condition],
-    wanted: Vec<Condition>,
+    mut wanted: Vec<Condition>,
     generation: i64,
     now: Timestamp,
 ) -> Vec<Condition> {
+    for condition in &mut wanted {
+        let previous = before
+            .iter()
+            .find(|old| old.type_ == condition.type_ && old.status == condition.status);
+        condition.last_transition_time =
+            previous.map_or(Time(now), |old| old.last_transition_time.clone());
+        condition.observed_generation = Some(generation);
+    }
     wanted
-        .into_iter()
-        .map(|mut condition| {
-            let previous = before
-                .iter()
-                .find(|old| old.type_ == condition.type_ && old.status == condition.status);
-            condition.last_transition_time =
-                previous.map_or(Time(now), |old| old.last_transition_time.clone());
-            condition.observed_generation = Some(generation);
-            condition
-        })
-        .collect()
 }
 
 /// A condition without its times. If `holds` is `None`, its status is `Unknown`.

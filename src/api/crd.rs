@@ -28,9 +28,12 @@ pub fn crd_of(mut made: CustomResourceDefinition) -> Result<(String, Value), ser
     let plural = made.spec.names.plural.clone();
     let mut value = serde_json::to_value(made)?;
     clean(&mut value);
-    add_status_default(&mut value);
-    if let Some(spec) = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/spec")
-    {
+    let fields = "/spec/versions/0/schema/openAPIV3Schema/properties";
+    if let Some(Value::Object(status)) = value.pointer_mut(&format!("{fields}/status")) {
+        // The schema's only default. With it, no tool takes a new object for a ready one.
+        status.insert("default".into(), json!({"observedGeneration": -1}));
+    }
+    if let Some(spec) = value.pointer_mut(&format!("{fields}/spec")) {
         add_limits(spec, None);
     }
     Ok((plural, value))
@@ -53,11 +56,8 @@ fn clean(value: &mut Value) {
             }
             if map.contains_key("type") || map.contains_key("x-kubernetes-int-or-string") {
                 map.remove("default");
-                let odd = map
-                    .get("format")
-                    .and_then(Value::as_str)
-                    .is_some_and(|f| f.starts_with("uint"));
-                if odd {
+                let format = map.get("format").and_then(Value::as_str);
+                if format.is_some_and(|format| format.starts_with("uint")) {
                     map.remove("format");
                 }
             }
@@ -124,11 +124,8 @@ fn add_limits(schema: &mut Value, longest: Option<u32>) {
     for (name, inner) in
         schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten()
     {
-        add_limits(
-            inner,
-            longest
-                .or(PASSED_ON.iter().find(|(field, _)| field == name).map(|(_, longest)| *longest)),
-        );
+        let own = PASSED_ON.iter().find(|(field, _)| field == name).map(|(_, longest)| *longest);
+        add_limits(inner, longest.or(own));
     }
 }
 
@@ -145,18 +142,5 @@ fn undescribe(value: &mut Value, top: bool) {
         }
         Value::Array(items) => items.iter_mut().for_each(|inner| undescribe(inner, false)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
-}
-
-/// Adds the only default of the schema. It marks the status of a new object as not yet observed, so
-/// that no tool takes the object for a ready one.
-fn add_status_default(crd: &mut Value) {
-    let versions = crd.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
-    for version in versions.into_iter().flatten() {
-        if let Some(status) = version.pointer_mut("/schema/openAPIV3Schema/properties/status")
-            && let Some(status) = status.as_object_mut()
-        {
-            status.insert("default".into(), json!({"observedGeneration": -1}));
-        }
     }
 }

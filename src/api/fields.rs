@@ -87,7 +87,7 @@ pub fn copy(original: &AvailabilityGroup, purpose: CopyPurpose, name: &str) -> V
     copy
 }
 
-/// Lets the rules of a spec that keep the pods of group `old` apart speak of group `new`.
+/// Replaces the group name `old` by `new` in pod anti-affinity and topology spread constraints.
 pub fn rename_in_spreading(spec: &mut Value, old: &str, new: &str) {
     for mode in ["", "/synchronous", "/asynchronous", "/configurationOnly"] {
         for rules in ["affinity/podAntiAffinity", "topologySpreadConstraints"] {
@@ -101,15 +101,17 @@ pub fn rename_in_spreading(spec: &mut Value, old: &str, new: &str) {
 fn replace_texts(value: &mut Value, old: &str, new: &str) {
     match value {
         Value::String(text) if text == old => *text = new.into(),
-        Value::Array(items) => items.iter_mut().for_each(|it| replace_texts(it, old, new)),
-        Value::Object(fields) => fields.values_mut().for_each(|it| replace_texts(it, old, new)),
+        Value::Array(items) => items.iter_mut().for_each(|inner| replace_texts(inner, old, new)),
+        Value::Object(fields) => {
+            fields.values_mut().for_each(|inner| replace_texts(inner, old, new))
+        }
         _ => {}
     }
 }
 
 /// The fields in which a difference holds an upgrade.
 pub fn compared() -> impl Iterator<Item = &'static str> {
-    let compared = FIELDS.iter().filter(|(.., it)| matches!(it, Equal(_) | Entries(_)));
+    let compared = FIELDS.iter().filter(|(.., rule)| matches!(rule, Equal(_) | Entries(_)));
     compared.map(|(field, ..)| *field)
 }
 

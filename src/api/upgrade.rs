@@ -44,22 +44,18 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
         stage_fence: upgrade.stage_fence.as_ref().map(|fence| StageFence {
             state: fence.state,
             until: fence.until.as_ref().map_or(0, |time| time.0.as_second()),
-            allowed: fence
-                .allowed_logins
-                .iter()
-                .filter_map(|login| LoginName::new(login).ok())
-                .collect(),
+            allowed: logins(&fence.allowed_logins),
         }),
         fence: upgrade.fence.as_ref().map(|fence| Fence {
             state: fence.state,
             until: fence.until.as_ref().map_or(0, |time| time.0.as_second()),
-            allowed: fence
-                .allowed_logins
-                .iter()
-                .filter_map(|login| LoginName::new(login).ok())
-                .collect(),
+            allowed: logins(&fence.allowed_logins),
         }),
     }
+}
+
+fn logins<C: FromIterator<LoginName>>(names: &[String]) -> C {
+    names.iter().filter_map(|name| LoginName::new(name).ok()).collect()
 }
 
 /// The field manager that last wrote `spec.approved`. Kubernetes shows a controller no more about

@@ -102,18 +102,14 @@ pub(super) async fn change<K: Kind>(
         .patch(&name, &params, &Patch::Merge(&patch))
         .await
         .map(drop)
-        .map_err(|error| in_words(&error))
+        .map_err(in_words)
 }
 
 /// The tool that applies an object from Git, if one does.
 pub(super) fn applied_by(metadata: &ObjectMeta) -> Option<&'static str> {
-    let has_label =
-        |name: &str| metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(name));
-    let annotation = "argocd.argoproj.io/tracking-id";
-    let annotated = metadata
-        .annotations
-        .as_ref()
-        .is_some_and(|annotations| annotations.contains_key(annotation));
+    let has_label = |name: &str| metadata.labels.iter().any(|labels| labels.contains_key(name));
+    let tracking = "argocd.argoproj.io/tracking-id";
+    let annotated = metadata.annotations.iter().any(|all| all.contains_key(tracking));
     // Argo CD may track objects by the label app.kubernetes.io/instance alone, which Helm charts
     // set, too.
     let mut managers =

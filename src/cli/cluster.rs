@@ -48,11 +48,8 @@ pub struct Cluster {
 
 pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
     let with_unit = || text.parse::<jiff::SignedDuration>().ok()?.try_into().ok();
-    text.parse()
-        .ok()
-        .map(Duration::from_secs)
-        .or_else(with_unit)
-        .ok_or("expected a duration such as 30s or 2m")
+    let in_seconds = text.parse().ok().map(Duration::from_secs);
+    in_seconds.or_else(with_unit).ok_or("expected a duration such as 30s or 2m")
 }
 
 impl Cluster {
@@ -69,10 +66,8 @@ impl Cluster {
         screen::set_kubectl_options(&self.options());
         let kubeconfig = self.read_kubeconfig()?;
         let context = self.context.clone().or_else(|| kubeconfig.as_ref()?.current_context.clone());
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| in_words(&error))?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(in_words)?;
         let answer = runtime.block_on(async { work(self.session(kubeconfig).await?).await });
         // A name lookup that hangs must not delay the exit.
         runtime.shutdown_timeout(Duration::from_millis(100));
@@ -81,8 +76,8 @@ impl Cluster {
         })
     }
 
-    /// The same for the group that a person means by `argument`. If that has another name, or users
-    /// are not on it, this says so first.
+    /// The same for the group to which `argument` resolves. Prints a note first if that has another
+    /// name, or is not online.
     pub fn with_group<T>(
         &self,
         argument: &str,
@@ -110,7 +105,7 @@ impl Cluster {
                 merged.unwrap_or_default().merge(next)
             });
             merged =
-                Some(next.map_err(|error| format!("{}: {}", path.display(), in_words(&error)))?);
+                Some(next.map_err(|error| format!("{}: {}", path.display(), in_words(error)))?);
         }
         let needs_file = [&self.kubeconfig, &self.context, &self.cluster, &self.user]
             .into_iter()
@@ -130,10 +125,8 @@ impl Cluster {
         };
         let named_proxy = kubeconfig.as_ref().and_then(|file| proxy::named_in(file, &options));
         let mut config = match kubeconfig {
-            Some(file) => Config::from_custom_kubeconfig(file, &options)
-                .await
-                .map_err(|error| in_words(&error))?,
-            None => Config::incluster().map_err(|error| in_words(&error))?,
+            Some(file) => Config::from_custom_kubeconfig(file, &options).await.map_err(in_words)?,
+            None => Config::incluster().map_err(in_words)?,
         };
         if self.as_user.is_some() {
             config.auth_info.impersonate = self.as_user.clone();
@@ -145,10 +138,7 @@ impl Cluster {
         config.connect_timeout = Some(API_CONNECT_TIMEOUT);
         config.read_timeout = Some(self.request_timeout).filter(|limit| !limit.is_zero());
         let namespace = self.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-        Ok(KubeSession {
-            client: Client::try_from(config).map_err(|error| in_words(&error))?,
-            namespace,
-        })
+        Ok(KubeSession { client: Client::try_from(config).map_err(in_words)?, namespace })
     }
 
     /// The options with which kubectl reaches the same cluster as the same user.

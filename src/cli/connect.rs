@@ -2,7 +2,7 @@
 
 use super::{
     KubeSession,
-    screen::{kubectl, wrapped},
+    screen::{as_paragraph, kubectl},
 };
 use crate::{
     api::{self, AvailabilityGroup},
@@ -55,16 +55,15 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     };
     text += "\nAdd your login and its password.\n";
     for login in &group.logins {
-        let line = |it: &ConnectionSecret| {
-            format!("Secret {} has all of this for login {}.\n", it.name, login.name)
+        let line = |secret: &ConnectionSecret| {
+            format!("Secret {} has all of this for login {}.\n", secret.name, login.name)
         };
         text.extend(login.connection.as_ref().map(line));
     }
     text += "\n";
     let Some(secret) = &group.pods.tls_secret else {
         let authority = resources::authority_name(&group);
-        text += &wrapped(
-            "",
+        text += &as_paragraph(
             "Clients must trust the group's CA: through the system trust store for .NET and ODBC \
              on Linux, or the trustStore option for JDBC. To get the CA certificate:",
         );
@@ -73,13 +72,10 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
         text += &format!("\n{command} > {authority}.crt\n");
         return Ok(text);
     };
-    text += &wrapped(
-        "",
-        &format!(
-            "Clients must trust the issuer of the certificate in Secret {secret}: see \"With a \
-             certificate of your own\" in docs/guides/clients.md."
-        ),
-    );
+    text += &as_paragraph(&format!(
+        "Clients must trust the issuer of the certificate in Secret {secret}: see \"With a \
+         certificate of your own\" in docs/guides/clients.md."
+    ));
     Ok(text)
 }
 

@@ -3,7 +3,7 @@
 use super::{
     conditions::{condition, is_current, trouble},
     operator::SYSTEM,
-    screen::{ago, command, wrapped},
+    screen::{ago, as_paragraph, command, wrapped},
 };
 use crate::{
     api::{
@@ -24,7 +24,7 @@ pub const SCREEN_HEIGHT: usize = 24;
 /// An operator may take so many seconds for its first look at a new group.
 const FIRST_STATUS_SECONDS: i64 = 60;
 
-/// What is known of the operator, whose silence makes every status stale.
+/// Whether the operator runs. If it does not, every status is stale.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum OperatorState {
     #[default]
@@ -50,7 +50,7 @@ impl OperatorState {
                 format!("OPERATOR STATE UNKNOWN: {why}. The status below may be stale")
             }
         };
-        wrapped("", &warning)
+        as_paragraph(&warning)
     }
 }
 
@@ -86,7 +86,7 @@ pub fn screen(
             restore = "UNKNOWN, and none begins: the operator is down".into();
         }
         let since = ago(*since, now);
-        warning = wrapped("", &format!("OPERATOR DOWN since {since}. The rest is stale."));
+        warning = as_paragraph(&format!("OPERATOR DOWN since {since}. The rest is stale."));
     }
     let top = format!(
         "Clients        {}\nFailover       {failover}\nRestore        {restore}\n\n{warning}{}",
@@ -130,7 +130,8 @@ fn restore(group: &AvailabilityGroup, status: &AvailabilityGroupStatus, now: Tim
     let Some(backup) = &group.spec.backup else {
         return "NO BACKUPS: the group has no spec.backup".into();
     };
-    if condition(status, ConditionType::Recoverable).is_some_and(is_true) {
+    let recoverable = condition(status, ConditionType::Recoverable);
+    if recoverable.is_some_and(is_true) {
         let seconds = 2 * backup.log_interval_seconds.unwrap_or(DEFAULT_LOG_INTERVAL_SECONDS);
         return match status.primary {
             Some(_) => format!("up to now; without the primary, up to {seconds} s ago at worst"),
@@ -138,11 +139,10 @@ fn restore(group: &AvailabilityGroup, status: &AvailabilityGroupStatus, now: Tim
         };
     }
     let until = status.backup.as_ref().and_then(|backup| backup.recoverable_to.as_ref());
-    let problem = condition(status, ConditionType::Recoverable).filter(|it| !is_true(it));
-    let problem = problem.map_or_else(String::new, |it| format!("; {}", it.reason));
+    let problem = recoverable.map_or_else(String::new, |unmet| format!("; {}", unmet.reason));
     match until {
         Some(until) => format!("up to {}{problem}", ago(until.0, now)),
-        None if status.backup.as_ref().is_some_and(|it| it.recoverable_from.is_some()) => {
+        None if status.backup.as_ref().is_some_and(|backup| backup.recoverable_from.is_some()) => {
             format!("NOT EVERY database has a known restore point{problem}")
         }
         None => format!("NO restore point is known{problem}"),
@@ -153,11 +153,11 @@ fn headline(group: &AvailabilityGroup, diagnosis: &Diagnosis, now: Timestamp) ->
     let name = group.name_any();
     let status = group.status.as_ref();
     let Some(ready) = status.and_then(|status| condition(status, ConditionType::Ready)) else {
-        return wrapped("", &format!("{name}: {}", not_reconciled(group, now)));
+        return as_paragraph(&format!("{name}: {}", not_reconciled(group, now)));
     };
     let state = match status.and_then(trouble) {
-        Some(it) => {
-            format!("NOT READY, {}, since {}", it.reason, ago(it.last_transition_time.0, now))
+        Some(unmet) => {
+            format!("NOT READY, {}, since {}", unmet.reason, ago(unmet.last_transition_time.0, now))
         }
         None if diagnosis.causes.is_empty() => {
             format!("ready, {}: {}", ready.reason, ready.message)
@@ -165,7 +165,7 @@ fn headline(group: &AvailabilityGroup, diagnosis: &Diagnosis, now: Timestamp) ->
         None => format!("ready, {}, but:", ready.reason),
     };
     let changed = if is_current(group, ready) { "" } else { NOT_APPLIED };
-    wrapped("", &format!("{name}: {state}{changed}"))
+    as_paragraph(&format!("{name}: {state}{changed}"))
 }
 
 pub(super) const NOT_APPLIED: &str = " (the latest spec change is not applied yet)";
@@ -182,11 +182,12 @@ pub(super) fn not_reconciled(group: &AvailabilityGroup, now: Timestamp) -> Strin
 
 /// A command has a line of its own, so that it can be pasted.
 fn remedy(Remedy { condition, action, command: typed }: &Remedy) -> String {
-    let head = condition.as_ref().map_or_else(|| "To fix:".into(), |it| format!("Only if {it},"));
+    let head =
+        condition.as_ref().map_or_else(|| "To fix:".into(), |case| format!("Only if {case},"));
     match typed {
         Some(typed) => {
-            wrapped("", &format!("{head} {action}:")) + &format!("    {}\n", command(typed))
+            as_paragraph(&format!("{head} {action}:")) + &format!("    {}\n", command(typed))
         }
-        None => wrapped("", &format!("{head} {action}")),
+        None => as_paragraph(&format!("{head} {action}")),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     Output,
-    screen::{printable, wrapped},
+    screen::{as_paragraph, printable, wrapped},
 };
 use std::{
     io::{self, Write as _},
@@ -28,7 +28,7 @@ impl Exit {
     /// How another process of this program has ended.
     pub(super) fn of_process(status: io::Result<ExitStatus>) -> Self {
         let code =
-            status.inspect_err(|error| eprintln!("error: {error}")).ok().and_then(|it| it.code());
+            status.inspect_err(|error| eprintln!("error: {error}")).ok().and_then(|end| end.code());
         let known = Self::VARIANTS.iter().find(|exit| Some(**exit as i32) == code);
         known.copied().unwrap_or(Self::Failed)
     }
@@ -76,5 +76,5 @@ pub fn print_cluster_answer(answer: Result<Output, String>) -> Exit {
 
 /// Prints the progress of a command. Standard output is for its answer.
 pub fn print_progress(text: &str) {
-    eprint!("{}", wrapped("", text));
+    eprint!("{}", as_paragraph(text));
 }

@@ -1,6 +1,11 @@
 //! `kubectl quorate explain`: prints the plan for an observation, in words for people.
 
-use super::{cluster::Cluster, names::CommandEffect, operator::leader, screen::wrapped};
+use super::{
+    cluster::Cluster,
+    names::CommandEffect,
+    operator::leader,
+    screen::{as_paragraph, wrapped},
+};
 use crate::{
     api::AvailabilityGroup,
     decide::{
@@ -57,7 +62,7 @@ pub fn explain(observation: &str, json: bool) -> Result<String, saved::Error> {
         Saved::Upgrade(upgrade) => upgrade_in_words(upgrade, &upgrade::decide(upgrade)),
         Saved::Import(import) if json => serde_json::to_string_pretty(&import_steps(import))?,
         Saved::Import(import) => {
-            import_steps(import).iter().map(|line| wrapped("", line)).collect()
+            import_steps(import).iter().map(|line| as_paragraph(line)).collect()
         }
     };
     if format != Format::CURRENT && !json {
@@ -84,12 +89,12 @@ fn read(text: &str) -> Result<(Saved, Format), saved::Error> {
 fn in_words(observation: &Observation, plan: &Plan) -> String {
     let mut out = String::new();
     let report = report::report(observation, plan);
-    let epoch = observation.record.as_ref().map_or_else(
-        || "no election record".to_string(),
-        |record| {
+    let epoch = match &observation.record {
+        Some(record) => {
             format!("epoch {}, {}, primary {}", record.epoch, record.state(), record.primary())
-        },
-    );
+        }
+        None => "no election record".into(),
+    };
     let _ = writeln!(out, "{}/{}: {epoch}", observation.group.namespace, observation.group.name);
     for replica in &report.replicas {
         let number = replica.sequence_number.as_deref().unwrap_or("-");
@@ -100,16 +105,12 @@ fn in_words(observation: &Observation, plan: &Plan) -> String {
     let primary = report.primary.as_ref().and_then(|primary| observation.member(primary));
     for (database, copies) in primary.iter().flat_map(|primary| &primary.databases) {
         for (replica, Behind { send_queue, redo_queue, .. }) in &copies.behind {
-            out += &wrapped(
-                "  ",
-                &format!(
-                    "{database} on {replica}: {send_queue} KiB to send, {redo_queue} KiB to redo"
-                ),
-            );
+            let queues = format!("{send_queue} KiB to send, {redo_queue} KiB to redo");
+            out += &wrapped("  ", &format!("{database} on {replica}: {queues}"));
         }
     }
     // A plan with nothing to wait for does not make the group ready.
-    let ready = report.conditions.into_iter().find(|it| it.kind == ConditionType::Ready);
+    let ready = report.conditions.into_iter().find(|found| found.kind == ConditionType::Ready);
     let (reason, message) = match (&observation.spec_error, ready) {
         (_, Some(ready)) if !plan.reason.is_idle() && ready.reason == plan.reason => {
             (ready.reason, ready.message)
@@ -165,7 +166,7 @@ fn decision<S, R: Display>(
     in_words: fn(&S) -> String,
 ) -> String {
     let message = if plan.message.is_empty() { &"no problems".into() } else { &plan.message };
-    let mut out = format!("\n{}", wrapped("", &format!("{}: {message}", plan.reason)));
+    let mut out = format!("\n{}", as_paragraph(&format!("{}: {message}", plan.reason)));
     out.extend([wrapped("  Cause: ", cause), wrapped("  Quorate: ", does)]);
     // The general advice may contradict that of the message.
     if message.remedies().next().is_none() {
@@ -198,12 +199,8 @@ fn decision<S, R: Display>(
 fn step_in_words(step: &Step) -> String {
     match step {
         Step::Record(record) => {
-            format!(
-                "record epoch {} {}, primary {}",
-                record.epoch,
-                record.state(),
-                record.primary()
-            )
+            let (state, primary) = (record.state(), record.primary());
+            format!("record epoch {} {state}, primary {primary}", record.epoch)
         }
         Step::StoreEpoch { replica, epoch } => format!("{replica} stores epoch {epoch}"),
         Step::StopEndpoint { replica, epoch, although_connected } => {

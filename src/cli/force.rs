@@ -5,7 +5,7 @@ use super::{
     KubeSession,
     conditions::condition,
     failover::ask,
-    screen::wrapped,
+    screen::{as_paragraph, wrapped},
     status::{missing, replica},
     why::paragraph,
 };
@@ -92,16 +92,12 @@ pub fn known(group: &AvailabilityGroup, target: &str, now: Timestamp) -> Result<
         text += &wrapped("  ", &format!("{}{was}: {}", replica.name, seen(replica, now)));
     }
     text.push('\n');
-    text += &wrapped(
-        "",
-        &format!(
-            "If {target} becomes the primary, every commit that it lacks is lost. The unreachable \
-             replicas may have any number of those. Choose the replica with the highest sequence \
-             number."
-        ),
-    );
-    text += &wrapped(
-        "",
+    text += &as_paragraph(&format!(
+        "If {target} becomes the primary, every commit that it lacks is lost. The unreachable \
+         replicas may have any number of those. Choose the replica with the highest sequence \
+         number."
+    ));
+    text += &as_paragraph(
         "First make sure that the unreachable replicas are down. Further writes to an old primary \
          are also lost.",
     );

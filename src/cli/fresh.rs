@@ -1,12 +1,9 @@
 //! Has the operator look at a group now. The status of an idle group may be half a minute old, which
 //! is too old for a command that deletes.
 
-use super::{KubeSession, session::in_words};
+use super::KubeSession;
 use crate::{api::AvailabilityGroup, resources::REFRESH};
-use kube::{
-    ResourceExt as _,
-    api::{Patch, PatchParams},
-};
+use kube::ResourceExt as _;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -22,9 +19,8 @@ pub(super) async fn fresh(
     let name = group.name_any();
     // No earlier request has had this value, because each has changed the object.
     let request = session.find::<AvailabilityGroup>(&name).await?.resource_version();
-    let patch = Patch::Merge(json!({ "metadata": { "annotations": { REFRESH: request } } }));
-    let groups = session.api::<AvailabilityGroup>();
-    groups.patch(&name, &PatchParams::default(), &patch).await.map_err(|error| in_words(&error))?;
+    let patch = json!({ "metadata": { "annotations": { REFRESH: request } } });
+    session.merge::<AvailabilityGroup>(&name, patch).await?;
     let answered = async {
         loop {
             let group: AvailabilityGroup = session.find(&name).await?;

@@ -22,11 +22,8 @@ pub fn operated<T>(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("nothing was run: no runtime: {error}"))?;
     let ended = runtime.block_on(async {
-        work(
-            super::run::stop()
-                .map_err(|error| format!("nothing was run: cannot handle signals: {error}"))?,
-        )
-        .await
+        let failed = |error| format!("nothing was run: cannot handle signals: {error}");
+        work(super::run::stop().map_err(failed)?).await
     });
     // A name lookup that hangs must not delay the exit.
     runtime.shutdown_timeout(Duration::from_millis(200));

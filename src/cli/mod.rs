@@ -124,10 +124,10 @@ impl Cli {
         let program = std::path::PathBuf::from(std::env::args_os().next().unwrap_or_default());
         let is_plugin =
             program.file_name().is_some_and(|name| name.to_string_lossy().starts_with("kubectl"));
-        let command = Self::command().mut_subcommands(|it| {
+        let command = Self::command().mut_subcommands(|verb| {
             let is_hidden =
-                it.is_hide_set() || is_plugin && !PluginCommand::has_subcommand(it.get_name());
-            it.hide(is_hidden)
+                verb.is_hide_set() || is_plugin && !PluginCommand::has_subcommand(verb.get_name());
+            verb.hide(is_hidden)
         });
         let matches = command
             .args_override_self(true)
@@ -168,7 +168,7 @@ fn verb_first(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let of_kubectl = cluster::Cluster::augment_args(clap::Command::new(""));
     let takes_value = |word: &str| {
         word == "-n"
-            || of_kubectl.get_arguments().any(|it| it.get_long() == word.strip_prefix("--"))
+            || of_kubectl.get_arguments().any(|option| option.get_long() == word.strip_prefix("--"))
     };
     let word = |at: usize| arguments.get(at).and_then(|word| word.to_str());
     let mut at = 1;

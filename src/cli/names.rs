@@ -5,15 +5,14 @@
 
 use super::{
     KubeSession,
-    session::{in_words, without_kind},
+    session::{in_words, tolerating, without_kind},
 };
 use crate::{
-    api::{AvailabilityGroup, Kind, RollingUpgrade},
+    api::{AvailabilityGroup, RollingUpgrade},
     decide::{diagnose::list, observation::upgrade::UpgradeStep},
-    model::GroupRole,
-    model::Management,
+    model::{GroupRole, Management},
 };
-use kube::{ResourceExt as _, api::ListParams};
+use kube::ResourceExt as _;
 
 /// What a command may do to a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +33,6 @@ pub(super) fn role(group: &AvailabilityGroup) -> Option<GroupRole> {
     group.status.as_ref()?.role
 }
 
-pub(super) async fn all<K: Kind>(session: &KubeSession) -> Result<Vec<K>, String> {
-    let all = session.api::<K>().list(&ListParams::default()).await;
-    all.map(|all| all.items).map_err(|error| in_words(&error))
-}
-
 /// A name that fits no group is returned as it is, so that the command says what to do about that.
 pub async fn group(
     session: &KubeSession,
@@ -57,19 +51,15 @@ pub async fn group(
     if name != argument || named.is_some() && !is_retired {
         return Ok(as_named);
     }
-    let groups = match session.api::<AvailabilityGroup>().list(&ListParams::default()).await {
-        Ok(groups) => groups.items,
-        // Who may not list groups can only mean the one of that name.
-        Err(kube::Error::Api(status)) if status.code == 403 => Vec::new(),
-        Err(error) => return Err(in_words(&error)),
-    };
+    // A user who may not list groups can only mean the one of that name.
+    let groups = tolerating(403, session.list::<AvailabilityGroup>().await)?;
     let has_name = |group: &&AvailabilityGroup| {
-        group.spec.stage_of.as_ref().is_some_and(|it| it.database.as_deref() == Some(name))
+        group.spec.stage_of.as_ref().is_some_and(|stage| stage.database.as_deref() == Some(name))
     };
     let online = groups.iter().filter(has_name).filter(|group| group.is_online());
     let online: Vec<_> = online.map(|group| group.name_any()).collect();
     match online.as_slice() {
-        [] => match groups.iter().filter(has_name).max_by_key(|it| it.creation_timestamp()) {
+        [] => match groups.iter().filter(has_name).max_by_key(|group| group.creation_timestamp()) {
             Some(last) if named.is_none() => {
                 let last = last.name_any();
                 let fact = format!("no version of {name} has the users now; the last is {last}");
@@ -88,15 +78,9 @@ pub async fn group(
              {one}. For the online version, name {one}; for the retired one, ag/{name}"
         )),
         [one] => {
-            let retired = if is_retired {
-                format!("; for the retired one, name ag/{name}")
-            } else {
-                String::new()
-            };
-            Ok(FoundGroup {
-                name: one.clone(),
-                note: Some(format!("{name} is group {one} now{retired}")),
-            })
+            let retired = is_retired.then(|| format!("; for the retired one, name ag/{name}"));
+            let note = format!("{name} is group {one} now{}", retired.unwrap_or_default());
+            Ok(FoundGroup { name: one.clone(), note: Some(note) })
         }
         several => {
             Err(format!("{} all claim the name {name}; name one of them", several.join(", ")))
@@ -118,9 +102,9 @@ pub(super) fn concerning(mut upgrades: Vec<RollingUpgrade>, name: &str) -> Vec<R
             || spec.stage.availability_group == name
     });
     let (succeeded, open): (Vec<_>, Vec<_>) =
-        upgrades.into_iter().partition(|it| step(it) == UpgradeStep::Succeeded);
+        upgrades.into_iter().partition(|upgrade| step(upgrade) == UpgradeStep::Succeeded);
     if open.is_empty() {
-        return Vec::from_iter(succeeded.into_iter().max_by_key(|it| it.creation_timestamp()));
+        return Vec::from_iter(succeeded.into_iter().max_by_key(|done| done.creation_timestamp()));
     }
     open
 }
@@ -138,9 +122,10 @@ pub(super) async fn upgrade(
         return Ok(named);
     }
     let namespace = &session.namespace;
-    match <[RollingUpgrade; 1]>::try_from(concerning(all(session).await?, name)) {
+    let upgrades = session.list().await.map_err(in_words)?;
+    match <[RollingUpgrade; 1]>::try_from(concerning(upgrades, name)) {
         Ok([one]) => Ok(one),
-        Err(others) => Err(match list(others.iter().map(|it| it.name_any())) {
+        Err(others) => Err(match list(others.iter().map(|other| other.name_any())) {
             Some(names) => format!("{name} has several upgrades; name one of {names}"),
             None => {
                 format!("namespace {namespace} has no RollingUpgrade {name}, and none of {name}")
@@ -160,16 +145,14 @@ pub(super) fn versioned(name: &str) -> (&str, u32) {
 /// It is the one with the group's name, or else the first in the spec that is not a restored copy.
 pub(super) fn main_database(group: &AvailabilityGroup) -> Option<(&String, bool)> {
     let name = group.name_any();
-    let managed =
-        group.spec.databases.iter().filter(|it| it.management != Some(Management::Ignore));
-    let (originals, copies): (Vec<_>, Vec<_>) = managed.partition(|it| it.restore_from.is_none());
-    let known = group.status.iter().flat_map(|status| &status.databases);
-    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
-    let ignored =
-        group.spec.databases.iter().filter(|it| it.management == Some(Management::Ignore));
-    let originals = originals.into_iter().map(|it| &it.name);
-    let others = copies.into_iter().chain(ignored).map(|it| &it.name);
-    let all: Vec<_> = originals.chain(unlisted).chain(others).collect();
+    let listed = group.spec.databases.iter();
+    let (ignored, managed): (Vec<_>, Vec<_>) =
+        listed.partition(|database| database.management == Some(Management::Ignore));
+    let (originals, copies): (Vec<_>, Vec<_>) =
+        managed.into_iter().partition(|database| database.restore_from.is_none());
+    let originals = originals.into_iter().map(|database| &database.name);
+    let others = copies.into_iter().chain(ignored).map(|database| &database.name);
+    let all: Vec<_> = originals.chain(group.unlisted_databases()).chain(others).collect();
     let chosen =
         all.iter().find(|it| it.eq_ignore_ascii_case(versioned(&name).0)).or(all.first())?;
     Some((chosen, all.len() > 1))

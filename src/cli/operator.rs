@@ -1,6 +1,9 @@
 //! The leading operator, as commands on a person's machine find and ask it.
 
-use super::{KubeSession, session::in_words};
+use super::{
+    KubeSession,
+    session::{in_words, with_causes},
+};
 use crate::controller::LEASE;
 use http::{Request, header::HOST};
 use http_body_util::{BodyExt as _, Empty, Limited};
@@ -43,7 +46,7 @@ pub async fn leader(session: &KubeSession) -> Result<Leader, String> {
     for &place in &places {
         let lease = Api::<Lease>::namespaced(session.client.clone(), place).get_opt(LEASE).await;
         let lease = lease
-            .map_err(|error| failed(format!("cannot be read in {place} ({})", in_words(&error))))?;
+            .map_err(|error| failed(format!("cannot be read in {place} ({})", in_words(error))))?;
         let Some(lease) = lease else { continue };
         let spec = lease.spec.unwrap_or_default();
         let renewed =
@@ -69,7 +72,7 @@ impl Leader {
         let failed = |why| format!("cannot query pod {}/{}: {why}", self.namespace, self.pod);
         let answer = tokio::time::timeout(HEALTH_PORT_TIMEOUT, get(&pods, &self.pod, path)).await;
         let answer = answer.map_err(|_| failed("it does not answer".into()))?;
-        let (is_found, text) = answer.map_err(|error| failed(in_words(&*error)))?;
+        let (is_found, text) = answer.map_err(|error| failed(with_causes(&*error)))?;
         if is_found { Ok(text) } else { Err(text.trim().into()) }
     }
 }

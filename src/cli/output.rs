@@ -5,8 +5,8 @@ use std::{fmt, ops::Deref};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Text for a person. It loses its control characters, because instances and containers of
-    /// strangers write into messages.
+    /// Text for a person. It loses its control characters, because messages may quote untrusted
+    /// instances and containers.
     Screen(String),
     /// A manifest, T-SQL or JSON for a program, which gets every byte.
     Document(String),

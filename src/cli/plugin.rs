@@ -10,7 +10,7 @@ use super::{
     explain, failover, force, import,
     names::CommandEffect::{self, Changes, Reads},
     print_sql, print_upgrade, rebuild, recovery, report, retire,
-    screen::{printable, wrapped},
+    screen::{as_paragraph, printable},
     selftest, sql, status, twin, upgrade, why,
 };
 use crate::model::upgrade::Approval;
@@ -166,12 +166,7 @@ pub enum PluginCommand {
         cluster: Cluster,
     },
     /// List the backup lines in a group's object store
-    Lines {
-        /// The AvailabilityGroup
-        group: String,
-        #[command(flatten)]
-        cluster: Cluster,
-    },
+    Lines(GroupArguments),
     /// Check whether a server's databases can move here, and print a manifest that imports them
     ///
     /// It only reads, and needs no cluster. Exits with 3 if something will not work or could not be
@@ -276,6 +271,15 @@ impl GroupArguments {
     ) -> Result<String, String> {
         self.cluster.with_group(&self.group, effect, work)
     }
+
+    /// Runs a command that turns a field of the spec on or off.
+    fn set(
+        &self,
+        command: impl AsyncFnOnce(KubeSession, &str, bool) -> Result<String, String>,
+        value: bool,
+    ) -> Result<Output, String> {
+        paragraph(self.with(Changes, async |session, name| command(session, name, value).await))
+    }
 }
 
 impl PluginCommand {
@@ -298,20 +302,27 @@ impl PluginCommand {
                     if watch { status::watch(once).await } else { once().await }
                 })
                 .map(Screen),
-            Self::Why(it) => match it.cluster.with(|session| why::why(session, &it.group)) {
-                Ok((text, is_well)) if !is_well => {
-                    print_answer(Ok(Screen(text)));
-                    return Exit::InTheWay;
+            Self::Why(target) => {
+                match target.cluster.with(|session| why::why(session, &target.group)) {
+                    Ok((text, is_well)) if !is_well => {
+                        print_answer(Ok(Screen(text)));
+                        return Exit::InTheWay;
+                    }
+                    answer => answer.map(|(text, _)| Screen(text)),
                 }
-                answer => answer.map(|(text, _)| Screen(text)),
-            },
+            }
             Self::Failover { group, to, to_twin, immediate, cluster } => paragraph(
                 cluster.with_group(&group, Changes, async |session, name| match to_twin {
                     true => twin::hand_over(session, name, immediate).await,
                     false => failover::failover(session, name, to, immediate).await,
                 }),
             ),
-            Self::Force { group, to, accept, cluster, .. } => force(&group, to, accept, &cluster),
+            Self::Force { group, to, accept, cluster, .. } => {
+                paragraph(cluster.with_group(&group, Changes, async |session, name| match to {
+                    Some(to) => force::force(session, name, to, typed(accept)).await,
+                    None => twin::lead(session, name, typed(accept)).await,
+                }))
+            }
             Self::Selftest { wanted, cluster } => {
                 match cluster.with(|session| selftest::run(session, &cluster, &wanted)) {
                     Ok(exit) => return exit,
@@ -319,26 +330,16 @@ impl PluginCommand {
                 }
             }
             Self::Assess(arguments) => return assess::run(&arguments),
-            Self::Card(it) => it.with(Reads, twin::card).map(Document),
-            Self::Pause(it) => paragraph(
-                it.with(Changes, async |session, name| change::pause(session, name, true).await),
-            ),
-            Self::Resume(it) => paragraph(
-                it.with(Changes, async |session, name| change::pause(session, name, false).await),
-            ),
-            Self::Hibernate(it) => {
-                paragraph(it.with(Changes, async |session, name| {
-                    change::hibernate(session, name, true).await
-                }))
-            }
-            Self::Wake(it) => paragraph(it.with(Changes, async |session, name| {
-                change::hibernate(session, name, false).await
-            })),
-            Self::Restart(it) => paragraph(it.with(Changes, change::restart)),
+            Self::Card(target) => target.with(Reads, twin::card).map(Document),
+            Self::Pause(target) => target.set(change::pause, true),
+            Self::Resume(target) => target.set(change::pause, false),
+            Self::Hibernate(target) => target.set(change::hibernate, true),
+            Self::Wake(target) => target.set(change::hibernate, false),
+            Self::Restart(target) => paragraph(target.with(Changes, change::restart)),
             Self::Rebuild { group, pod, accept, cluster } => {
                 paragraph(cluster.with_group(&group, Changes, async |session, name| {
-                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-                    rebuild::rebuild(session, name, &pod, accept, jiff::Timestamp::now()).await
+                    rebuild::rebuild(session, name, &pod, typed(accept), jiff::Timestamp::now())
+                        .await
                 }))
             }
             Self::Backup { group, keep_days, log, cluster } => {
@@ -349,13 +350,10 @@ impl PluginCommand {
             }
             Self::Drop { group, database, accept, cluster } => {
                 paragraph(cluster.with_group(&group, Changes, async |session, name| {
-                    let pods =
-                        Arc::new(import::KubectlExec::new(&cluster.kubectl(&session.namespace)));
-                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-                    let answer =
-                        drop_copy::drop_copy(session, name, &database, accept, pods.clone()).await;
-                    pods.close();
-                    answer
+                    let work = async |session, pods| {
+                        drop_copy::drop_copy(session, name, &database, typed(accept), pods).await
+                    };
+                    with_pods(&cluster, session, work).await
                 }))
             }
             Self::Restore { wanted, print, cluster } if print.print_sql => {
@@ -371,16 +369,12 @@ impl PluginCommand {
             Self::Import { mut wanted, cluster } => {
                 cluster.with_group(&wanted.group.clone(), Changes, async |session, name| {
                     wanted.group = name.into();
-                    let kubectl = cluster.kubectl(&session.namespace);
-                    let pods = Arc::new(import::KubectlExec::new(&kubectl));
-                    let answer = Box::pin(import::import(session, wanted, pods.clone())).await;
-                    pods.close();
-                    answer.map(Screen)
+                    let work =
+                        async |session, pods| Box::pin(import::import(session, wanted, pods)).await;
+                    with_pods(&cluster, session, work).await.map(Screen)
                 })
             }
-            Self::Lines { group, cluster } => {
-                cluster.with_group(&group, Reads, recovery::lines).map(Screen)
-            }
+            Self::Lines(target) => target.with(Reads, recovery::lines).map(Screen),
             Self::PrintUpgrade { mut wanted, cluster } => {
                 cluster.with_group(&wanted.group.clone(), Reads, async |session, name| {
                     wanted.group = name.into();
@@ -401,11 +395,10 @@ impl PluginCommand {
                     if expire_backups {
                         retire::expire_backups(&session, name).await?;
                     }
-                    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-                    retire::retire(session, name, delete, accept).await.map(Screen)
+                    retire::retire(session, name, delete, typed(accept)).await.map(Screen)
                 })
             }
-            Self::Connect(it) => it.with(Reads, connect::connect).map(Screen),
+            Self::Connect(target) => target.with(Reads, connect::connect).map(Screen),
             Self::Sql { group, read, on, database, query, cluster } => {
                 let effect = if read { Reads } else { Changes };
                 let place = cluster.with_group(&group, effect, async |session, name| {
@@ -428,38 +421,38 @@ impl PluginCommand {
     }
 }
 
-/// Without a replica, the group is made the leader of its twin.
-fn force(
-    group: &str,
-    to: Option<String>,
-    accept: Option<String>,
+/// Gives `work` access to the pods through `kubectl exec`, and ends those processes afterwards.
+async fn with_pods<T>(
     cluster: &Cluster,
-) -> Result<Output, String> {
-    let accept = |known: &str, sentence: &str| typed(known, sentence, accept);
-    paragraph(cluster.with_group(group, Changes, async |session, name| match to {
-        Some(to) => force::force(session, name, to, accept).await,
-        None => twin::lead(session, name, accept).await,
-    }))
+    session: KubeSession,
+    work: impl AsyncFnOnce(KubeSession, Arc<dyn import::PodAccess>) -> T,
+) -> T {
+    let pods = Arc::new(import::KubectlExec::new(&cluster.kubectl(&session.namespace)));
+    let answer = work(session, pods.clone()).await;
+    pods.close();
+    answer
 }
 
 /// Wraps an answer that is one paragraph.
 fn paragraph(answer: Result<String, String>) -> Result<Output, String> {
-    answer.map(|text| Screen(wrapped("", &text)))
+    answer.map(|text| Screen(as_paragraph(&text)))
 }
 
-/// Shows what is known and has a sentence typed on the terminal, unless the command line has it.
-fn typed(known: &str, sentence: &str, given: Option<String>) -> Result<String, String> {
-    eprintln!("{}", printable(known));
-    if let Some(given) = given {
-        return Ok(given);
+/// Shows the risk and prompts for the phrase that accepts it, unless `--accept` has `given` it.
+fn typed(given: Option<String>) -> impl force::Accept {
+    |known: &str, sentence: &str| {
+        eprintln!("{}", printable(known));
+        if let Some(given) = given {
+            return Ok(given);
+        }
+        if !stdin().is_terminal() {
+            return Err(format!(
+                "no terminal to prompt on; to accept data loss, add --accept \"{sentence}\""
+            ));
+        }
+        eprint!("To confirm, type: {sentence}\n> ");
+        let mut line = String::new();
+        stdin().read_line(&mut line).map_err(|error| error.to_string())?;
+        Ok(line.trim().into())
     }
-    if !stdin().is_terminal() {
-        return Err(format!(
-            "no terminal to prompt on; to accept data loss, add --accept \"{sentence}\""
-        ));
-    }
-    eprint!("To confirm, type: {sentence}\n> ");
-    let mut line = String::new();
-    stdin().read_line(&mut line).map_err(|error| error.to_string())?;
-    Ok(line.trim().into())
 }

@@ -38,15 +38,10 @@ pub fn run(verb: Verb) -> Exit {
         return Exit::Done;
     };
     let (exit, line) = match &outcome {
-        JobOutcome::Done(done) => (
-            Exit::Done,
-            format!(
-                "done: {} as of {} in {} s",
-                size_in_words(done.bytes),
-                done.moment,
-                done.seconds
-            ),
-        ),
+        JobOutcome::Done(done) => {
+            let size = size_in_words(done.bytes);
+            (Exit::Done, format!("done: {size} as of {} in {} s", done.moment, done.seconds))
+        }
         JobOutcome::NothingToRestore => {
             (Exit::Done, "the bucket has no backups of this group".into())
         }
@@ -105,8 +100,8 @@ fn say(line: &str) {
 }
 
 /// Shortens the message until the whole fits, because JSON that Kubernetes has cut cannot be read.
-/// The containers of a pod share 12 KiB, so half of the most also fits beside those that a cluster
-/// adds.
+/// The containers of a pod share 12 KiB, so this uses half of the limit and leaves room for injected
+/// sidecars.
 fn json(mut outcome: JobOutcome) -> String {
     loop {
         let text = serde_json::to_string(&outcome).unwrap_or_default();

@@ -2,7 +2,11 @@
 //! user may read. With a manifest and the key in files, it needs no cluster.
 
 use super::{
-    KubeSession, cluster::Cluster, exit::print_progress, names::CommandEffect, recovery::Wanted,
+    KubeSession,
+    cluster::Cluster,
+    exit::print_progress,
+    names::CommandEffect,
+    recovery::{Wanted, policy},
     session::without_kind,
 };
 use crate::{
@@ -104,12 +108,7 @@ pub async fn script(
         GroupLocation::Offline(named) => *named,
     });
     let namespace = namespace.ok_or("the manifest has no namespace. To fix: name it with -n")?;
-    let policy = group
-        .spec
-        .backup
-        .as_ref()
-        .ok_or_else(|| format!("{name} has no spec.backup; see docs/guides/backup.md"))?;
-    let store = api::parse::backup::store_alone(&policy.store, namespace)
+    let store = api::parse::backup::store_alone(&policy(&group)?.store, namespace)
         .map_err(|errors| errors.to_string())?;
     let databases = sources(&group, wanted)?;
     let keys = match &from.keys {
@@ -138,23 +137,22 @@ pub async fn script(
 
 /// A file may have other objects, too, also in a list.
 fn in_file(file: &Path, name: &str) -> Result<AvailabilityGroup, String> {
-    let mut bytes = Vec::new();
-    match file.as_os_str() == "-" {
-        true => io::stdin().read_to_end(&mut bytes),
-        false => fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
-    }
-    .map_err(|error| error.to_string())?;
+    let bytes = match file.as_os_str() == "-" {
+        true => io::stdin().lock().bytes().collect(),
+        false => fs::read(file),
+    };
+    let bytes = bytes.map_err(|error| error.to_string())?;
     // The parser's message quotes lines, which may be those of a Secret.
     let documents: Vec<Value> =
         serde_saphyr::from_multiple(&text::unicode(&bytes).ok_or("is not text")?).map_err(
             |error| format!("invalid YAML in line {}", error.location().map_or(1, |at| at.line())),
         )?;
     let items = documents.iter().filter_map(|list| list.get("items")?.as_array()).flatten();
-    let has = |object: &Value, path, text: &str| object.pointer(path).is_some_and(|it| it == text);
-    let mut found = documents
-        .iter()
-        .chain(items)
-        .filter(|it| has(it, "/kind", "AvailabilityGroup") && has(it, "/metadata/name", name));
+    let is_wanted = |object: &&Value| {
+        let has = |path, text: &str| object.pointer(path).is_some_and(|value| value == text);
+        has("/kind", "AvailabilityGroup") && has("/metadata/name", name)
+    };
+    let mut found = documents.iter().chain(items).filter(is_wanted);
     match (found.next(), found.next()) {
         (Some(group), None) => {
             serde_json::from_value(group.clone()).map_err(|error| error.to_string())
@@ -183,12 +181,11 @@ fn sources(
     group: &AvailabilityGroup,
     wanted: &Wanted,
 ) -> Result<BTreeMap<DatabaseName, Source>, String> {
-    let known = group.status.iter().flat_map(|status| &status.databases);
-    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted")).map(|it| &it.name);
+    let listed = group.spec.databases.iter().map(|database| &database.name);
     let names: Vec<_> = match (&wanted.database, &wanted.into) {
         (Some(one), _) => vec![one],
         (None, Some(_)) => return Err("--into renames one database. To fix: add --database".into()),
-        (None, None) => group.spec.databases.iter().map(|it| &it.name).chain(unlisted).collect(),
+        (None, None) => listed.chain(group.unlisted_databases()).collect(),
     };
     if names.is_empty() {
         return Err(format!("{} lists no databases. To fix: add --database", wanted.group));

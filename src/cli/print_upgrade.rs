@@ -100,11 +100,11 @@ pub async fn print_upgrade(
     let next = |name: &str| format!("{}-v{version}", versioned(name).0);
     let first_leader = production.spec.twin.as_ref().map(|twin| twin.first_leader.as_str());
     let name = next(first_leader.unwrap_or(&wanted.group));
-    let present = production.spec.stage_of.as_ref().and_then(|it| it.database.clone());
+    let present = production.spec.stage_of.as_ref().and_then(|stage| stage.database.clone());
     let database = wanted.database.clone().or(present.clone()).unwrap_or(wanted.group.clone());
     let database = (!wanted.no_database).then_some(database);
     let name_moves = database.as_ref() == Some(present.as_ref().unwrap_or(&wanted.group));
-    if let Some(present) = present.filter(|it| Some(it) != database.as_ref()) {
+    if let Some(present) = present.filter(|name| Some(name) != database.as_ref()) {
         return Err(format!(
             "clients reach {} as {present}, and would stay on the old version; omit --database \
              and --no-database",
@@ -121,7 +121,7 @@ pub async fn print_upgrade(
     let mut own_secrets = Vec::new();
     // A Secret that moves with the users would lead the old application to the new schema.
     if wanted.old_endpoint.is_some() && !name_moves {
-        for secret in stage.spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
+        for secret in stage.spec.logins.iter_mut().flat_map(|login| &mut login.connection_secret) {
             *secret = next(secret);
             own_secrets.push(secret.clone());
         }
@@ -131,7 +131,7 @@ pub async fn print_upgrade(
         production.labels().get(PROTECTION).map(|it| [(PROTECTION.into(), it.clone())].into());
     let mut annotations = production.annotations().clone();
     annotations.retain(|key, _| AGAINST_PRUNING.contains(&key.as_str()));
-    stage.metadata.annotations = Some(annotations).filter(|it| !it.is_empty());
+    stage.metadata.annotations = Some(annotations).filter(|all| !all.is_empty());
     let group =
         api::parse(&stage, "").map_err(|errors| format!("the stage would be invalid: {errors}"))?;
     let script = wanted.script.clone().unwrap_or(format!("{name}-sql"));
@@ -143,7 +143,7 @@ pub async fn print_upgrade(
         || !wanted.variable.is_empty();
     let remark = remark.filter(|_| has_script);
     let files_to_run = json!({
-        "name": script, "database": first_database, "files": files.as_ref().map_or(&wanted.file, |it| &it.listed), "variables": variables,
+        "name": script, "database": first_database, "files": files.as_ref().map_or(&wanted.file, |files| &files.listed), "variables": variables,
     });
     let spec = json!({
         "production": { "availabilityGroup": wanted.group, "endpoint": wanted.old_endpoint },
@@ -260,26 +260,16 @@ fn stage_spec(
     spec.stage_of = Some(StageOf { group: name.clone(), database, expire_backups: None });
     // After the switch, reverting its commit would otherwise delete the only copy of new writes.
     spec.storage.deletion_policy = spec.storage.deletion_policy.map(|_| DeletionPolicy::Retain);
-    spec.restore_from = spec.backup.as_ref().map(|_| RestoreFrom {
-        store: None,
-        group: None,
-        line: None,
-        point_in_time: None,
-        or_create: Some(true),
-    });
+    spec.restore_from = spec
+        .backup
+        .as_ref()
+        .map(|_| RestoreFrom { or_create: Some(true), ..RestoreFrom::default() });
     if let Some(objects) = &mut spec.server_objects {
         objects.reinstate = None;
     }
     spec.databases.iter_mut().for_each(|database| database.restore_from = None);
     // A database that is not listed would not be restored.
-    let unlisted =
-        status.databases.into_iter().filter(|it| it.state.as_deref() == Some("Unlisted"));
-    spec.databases.extend(unlisted.map(|it| Database {
-        name: it.name,
-        management: None,
-        restore_from: None,
-        master_key_password_secret: None,
-    }));
+    spec.databases.extend(production.unlisted_databases().map(Database::named));
     if let Some(twin) = &mut spec.twin {
         let record = status.election.and_then(|election| election.twin);
         let record =
@@ -293,7 +283,7 @@ fn stage_spec(
 
 /// What the pods of a group request.
 fn cost(group: &Group) -> String {
-    let disk: f64 = claim::all(group).iter().filter_map(|it| quantity::parse(it.size)).sum();
+    let disk: f64 = claim::all(group).iter().filter_map(|claim| quantity::parse(claim.size)).sum();
     format!(
         "{:.1} processors, {:.1} GiB of memory and {:.1} GiB of disk in {} pods",
         group.total("requests", "cpu").abs(),
@@ -354,7 +344,7 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
             "The pods of {new} have the labels of those of {old}. Change any by which a Service of yours selects."
         ));
     }
-    if stage.pods.has_agent() && stage.replicas.keys().any(|it| it.is_too_long()) {
+    if stage.pods.has_agent() && stage.replicas.keys().any(|name| name.is_too_long()) {
         notes.push(format!(
             "Rename {new}: Agent starts in no pod whose name exceeds \
              {MAX_SERVER_NAME_LENGTH} characters."
@@ -382,9 +372,9 @@ fn to_do(production: &AvailabilityGroup, stage: &Group) -> Vec<String> {
         );
         notes.push(format!("Then give that cluster this stage's card, and the reverse: {card}"));
         let own = format!("Give {new} an address of its own in spec.twin and spec.services.twin.");
-        let has_settings = production.spec.services.as_ref().and_then(|it| it.twin.as_ref());
+        let has_settings = production.spec.services.as_ref().and_then(|all| all.twin.as_ref());
         notes.extend(
-            (twin.address.is_some() || has_settings.is_some_and(|it| !it.annotations.is_empty()))
+            (twin.address.is_some() || has_settings.is_some_and(|own| !own.annotations.is_empty()))
                 .then_some(own),
         );
     }

@@ -6,7 +6,7 @@ use super::{
     diagnosis::OperatorState,
     force::Accept,
     fresh::fresh,
-    session::in_words,
+    session::tolerating,
     status::{operator_state, replica},
 };
 use crate::{
@@ -55,27 +55,20 @@ pub async fn rebuild(
     let replica = ReplicaName::new(pod).map_err(|error| error.to_string())?;
     for volume in [claim::DATA, claim::LOG] {
         let claims = session.api::<PersistentVolumeClaim>();
-        gone(claims.delete(&claim::name(volume, &replica), &DeleteParams::default()).await)?;
+        let deleted = claims.delete(&claim::name(volume, &replica), &DeleteParams::default()).await;
+        tolerating(404, deleted.map(drop))?;
     }
     // Kubernetes keeps the volumes until the pod ends, and the primary may have failed meanwhile.
     check(&session.find(name).await?, pod).map_err(|cause| {
         format!("the PVCs of {pod} are being deleted, but its pod was kept: {cause}. See: {why}")
     })?;
     let within = DeleteParams::default().grace_period(GRACE_SECONDS);
-    gone(session.api::<Pod>().delete(pod, &within).await)?;
+    tolerating(404, session.api::<Pod>().delete(pod, &within).await.map(drop))?;
     Ok(format!(
         "{pod} gets new volumes, and is seeded from the primary. For progress: kubectl quorate \
          status {name} -n {}",
         session.namespace
     ))
-}
-
-fn gone<T>(answer: Result<T, kube::Error>) -> Result<(), String> {
-    match answer {
-        Ok(_) => Ok(()),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-        Err(error) => Err(in_words(&error)),
-    }
 }
 
 /// Why the copies of a replica may not go now.
@@ -92,18 +85,18 @@ fn check(group: &AvailabilityGroup, pod: &str) -> Result<(), String> {
     }
     let serves = [Reason::CommitQuorumLost, Reason::ConfigurationQuorumLost].map(Reason::as_str);
     let is_intact = condition(&status, ConditionType::Available)
-        .is_some_and(|it| is_true(it) || serves.contains(&it.reason.as_str()));
+        .is_some_and(|found| is_true(found) || serves.contains(&found.reason.as_str()));
     let lacks_database = status.databases.iter().any(|database| {
         ["Missing", "Removed", "Unknown"].contains(&database.state.as_deref().unwrap_or_default())
     });
     if !is_intact || lacks_database || replica(group, primary)?.damaged_pages.is_some() {
         return Err(format!("{primary} is not known to have an intact copy of every database"));
     }
-    let counts = |it: &&ReplicaStatus| {
-        it.synchronized && it.name != *primary && it.mode.as_deref() == Some("Synchronous")
+    let counts = |other: &&ReplicaStatus| {
+        other.synchronized && other.name != *primary && other.mode.as_deref() == Some("Synchronous")
     };
-    let others = status.replicas.iter().filter(counts).filter(|it| it.name != pod).count();
-    let quorum = status.quorum.as_deref().and_then(|it| it.split(' ').next()?.parse().ok());
+    let others = status.replicas.iter().filter(counts).filter(|other| other.name != pod).count();
+    let quorum = status.quorum.as_deref().and_then(|text| text.split(' ').next()?.parse().ok());
     if counts(&own) && quorum.is_none_or(|quorum: usize| others < quorum) {
         return Err(format!(
             "commits wait for {pod}, so writes would stop until it is seeded; wait for another \

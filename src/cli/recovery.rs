@@ -8,7 +8,7 @@ use super::{
     diagnosis::OperatorState,
     exit::print_progress,
     restored_group::manifest,
-    screen::{kubectl, shell_word, wrapped},
+    screen::{as_paragraph, kubectl, shell_word},
     status::{operator_state, warn_of_silence},
 };
 use crate::{
@@ -53,7 +53,7 @@ pub struct Wanted {
     pub line: Option<String>,
 }
 
-fn policy(group: &AvailabilityGroup) -> Result<&BackupPolicy, String> {
+pub(super) fn policy(group: &AvailabilityGroup) -> Result<&BackupPolicy, String> {
     let none = || format!("{} has no spec.backup; see docs/guides/backup.md", group.name_any());
     group.spec.backup.as_ref().ok_or_else(none)
 }
@@ -111,15 +111,14 @@ async fn take(session: KubeSession, spec: BackupSpec) -> Result<String, String> 
     let request = Backup::new("", spec);
     let name = session.create(group, request).await?;
     print_progress(&format!("created Backup {name}; it continues if you interrupt this command"));
-    let check = |request: Backup| match request
-        .answer()
-        .map(|answer| (holds(answer), answer.message.clone()))
-    {
-        Some((Some(true), message)) => {
-            ControlFlow::Break(Ok(format!("{group} is backed up: {message}")))
+    let check = |request: Backup| {
+        let Some(answer) = request.answer() else { return ControlFlow::Continue(String::new()) };
+        let message = answer.message.clone();
+        match holds(answer) {
+            Some(true) => ControlFlow::Break(Ok(format!("{group} is backed up: {message}"))),
+            Some(false) => ControlFlow::Break(Err(message)),
+            None => ControlFlow::Continue(message),
         }
-        Some((Some(false), message)) => ControlFlow::Break(Err(message)),
-        other => ControlFlow::Continue(other.unwrap_or_default().1),
     };
     follow(&session, &name, check).await
 }
@@ -149,9 +148,9 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
     let group: AvailabilityGroup = session.find(name).await?;
     let status = group.status.clone().unwrap_or_default();
     if let Some(refusal) = condition(&status, ConditionType::Ready)
-        .filter(|it| it.reason == Reason::SeveralLines.as_str())
+        .filter(|ready| ready.reason == Reason::SeveralLines.as_str())
     {
-        return Ok(wrapped("", &refusal.message));
+        return Ok(as_paragraph(&refusal.message));
     }
     policy(&group)?;
     let backup = status.backup.filter(|backup| !backup.lines.is_empty());
@@ -166,17 +165,9 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
             true => (text(backup.recoverable_from.clone()), Some("now (this group)".into())),
             false => (text(line.from), text(line.to)),
         };
-        rows.push(
-            [
-                Some(line.name),
-                line.namespace,
-                from,
-                to,
-                line.parent,
-                line.group.or(Some(name.into())),
-            ]
-            .map(|cell| cell.unwrap_or_else(|| "-".into())),
-        );
+        let owner = line.group.or(Some(name.into()));
+        let cells = [Some(line.name), line.namespace, from, to, line.parent, owner];
+        rows.push(cells.map(|cell| cell.unwrap_or_else(|| "-".into())));
     }
     let width = rows.iter().map(|[_, namespace, ..]| namespace.len()).max().unwrap_or_default();
     let row = |[line, namespace, from, to, parent, group]: [String; 6]| {
@@ -201,6 +192,7 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, Str
     let group: AvailabilityGroup = session.find(&name).await.map_err(gone)?;
     let (store, interval) =
         policy(&group).map(|policy| (policy.store.clone(), policy.log_interval_seconds))?;
+    let point_in_time = at.map(|at| at.to_string());
     let Some(database) = database else {
         if let Some(at) = at {
             reach(&session, &group, at).await;
@@ -211,17 +203,13 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, Str
             line,
             store: Some(store),
             group: Some(name),
-            point_in_time: at.map(|at| at.to_string()),
+            point_in_time,
             or_create: None,
         };
         return manifest(&group, &into, from, at);
     };
-    let known = group
-        .status
-        .iter()
-        .flat_map(|status| &status.databases)
-        .filter(|it| it.known)
-        .map(|it| &it.name);
+    let in_status = group.status.iter().flat_map(|status| &status.databases);
+    let known = in_status.filter(|database| database.known).map(|database| &database.name);
     // A restore that has not succeeded may be asked for again.
     let mut databases = group.spec.databases.clone();
     databases.retain(|listed| listed.name != into || listed.restore_from.is_none());
@@ -232,19 +220,8 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, Str
              name"
         ));
     }
-    let from = DatabaseRestore {
-        line,
-        database,
-        point_in_time: at.map(|at| at.to_string()),
-        era: None,
-        store: None,
-    };
-    databases.push(Database {
-        master_key_password_secret: None,
-        name: into.clone(),
-        management: None,
-        restore_from: Some(from),
-    });
+    let from = DatabaseRestore { line, database, point_in_time, era: None, store: None };
+    databases.push(Database { restore_from: Some(from), ..Database::named(&into) });
     change(&session, &group, json!({ "databases": databases })).await?;
     warn(&session, &group).await;
     let check = |now: AvailabilityGroup| {
@@ -252,7 +229,7 @@ pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, Str
             .status
             .filter(|status| status.observed_generation == now.metadata.generation)
             .unwrap_or_default();
-        let message = |kind| condition(&status, kind).map(|it| it.message.clone());
+        let message = |kind| condition(&status, kind).map(|found| found.message.clone());
         if status.databases.iter().any(|database| database.name == into && database.known) {
             let database = format!("--database {}", shell_word(&into));
             let command =
@@ -296,5 +273,5 @@ fn is_too_early(group: &AvailabilityGroup, at: Timestamp) -> bool {
     let first = status.backup.as_ref().and_then(|backup| backup.recoverable_from.as_ref());
     first.is_some_and(|first| at < first.0)
         && condition(status, ConditionType::Stalled)
-            .is_some_and(|it| it.reason == Reason::BackupMissing.as_str())
+            .is_some_and(|stalled| stalled.reason == Reason::BackupMissing.as_str())
 }

@@ -46,7 +46,8 @@ pub struct SupportBundle {
     missing: Vec<String>,
 }
 
-/// Collects everything that may be read. Of the Jobs of upgrades, it has those whose upgrade has a name that begins with `upgrades`.
+/// Collects everything that the user may read. An upgrade's Jobs are included if its name begins
+/// with `upgrades`.
 pub async fn report(
     session: KubeSession,
     name: &str,
@@ -85,7 +86,7 @@ pub async fn report(
     report.objects::<RollingUpgrade>(namespace, "upgrades", &everything, names_group).await;
     let is_of_these = |object: &Value| {
         let upgrade = object.pointer("/metadata/labels").and_then(|labels| labels.get(UPGRADE));
-        upgrade.and_then(Value::as_str).is_some_and(|it| it.starts_with(upgrades))
+        upgrade.and_then(Value::as_str).is_some_and(|name| name.starts_with(upgrades))
     };
     let of_upgrades = ListParams::default().labels(UPGRADE);
     report.objects::<Job>(namespace, "upgrade-jobs", &of_upgrades, is_of_these).await;
@@ -93,7 +94,8 @@ pub async fn report(
     report.logs(namespace, "upgrade-logs", &scripts).await;
     let is_about = |event: &Value| {
         let about = event.get("regarding").or(event.get("involvedObject"));
-        about.and_then(|it| it.get("name")?.as_str()).is_some_and(|about| about.contains(name))
+        let about = about.and_then(|object| object.get("name")?.as_str());
+        about.is_some_and(|about| about.contains(name))
     };
     // Kubernetes' role `admin` may read events only in their older form.
     match session.api::<Event>().list(&ListParams::default().limit(1)).await {
@@ -124,12 +126,10 @@ pub async fn report(
         report.missing.push(format!("no operator pod found in namespace {system}"));
     }
     report.logs(system, "operator", &operators).await;
-    for (_, log) in report
-        .files
-        .iter_mut()
-        .filter(|(name, _)| name.starts_with("operator/") && name.ends_with(".log"))
-    {
-        *log = without_others(log, namespace);
+    for (name, log) in &mut report.files {
+        if name.starts_with("operator/") && name.ends_with(".log") {
+            *log = without_others(log, namespace);
+        }
     }
     report.list(&format!("{namespace}/{name}")).await;
     Ok(report)
@@ -149,7 +149,7 @@ impl SupportBundle {
         let found = match api.list(select).await {
             Ok(found) => found.items,
             Err(error) => {
-                self.missing.push(format!("{file}.yaml: {}", in_words(&error)));
+                self.missing.push(format!("{file}.yaml: {}", in_words(error)));
                 return Vec::new();
             }
         };
@@ -181,11 +181,11 @@ impl SupportBundle {
                 let Some(own) = container.get("name").and_then(Value::as_str) else { continue };
                 let restarts =
                     container.get("restartCount").and_then(Value::as_i64).unwrap_or_default();
-                for previous in [false, true].into_iter().take(if restarts > 0 { 2 } else { 1 }) {
-                    let file = format!(
-                        "{folder}/{name}-{own}{}.log",
-                        if previous { "-previous" } else { "" }
-                    );
+                for (previous, suffix) in [(false, ""), (true, "-previous")] {
+                    if previous && restarts <= 0 {
+                        continue;
+                    }
+                    let file = format!("{folder}/{name}-{own}{suffix}.log");
                     let container = Some(own.to_string());
                     let params = LogParams {
                         container,
@@ -195,7 +195,7 @@ impl SupportBundle {
                     };
                     match api.logs(name, &params).await {
                         Ok(text) => self.files.push((file, text)),
-                        Err(error) => self.missing.push(format!("{file}: {}", in_words(&error))),
+                        Err(error) => self.missing.push(format!("{file}: {}", in_words(error))),
                     }
                 }
             }
@@ -206,13 +206,11 @@ impl SupportBundle {
     async fn list(&mut self, group: &str) {
         let kubernetes = match self.client.apiserver_version().await {
             Ok(version) => version.git_version,
-            Err(error) => in_words(&error),
+            Err(error) => in_words(error),
         };
-        let files: String = self
-            .files
-            .iter()
-            .map(|(name, text)| format!("  {name} ({} bytes)\n", text.len()))
-            .collect();
+        let sizes =
+            self.files.iter().map(|(name, text)| format!("  {name} ({} bytes)\n", text.len()));
+        let files: String = sizes.collect();
         let missing: String = self.missing.iter().map(|missing| format!("  {missing}\n")).collect();
         let missing =
             if missing.is_empty() { missing } else { format!("\nCould not be read:\n{missing}") };

@@ -40,20 +40,13 @@ pub(super) fn manifest(
     let spec = &mut made.spec;
     spec.restore_from = Some(from);
     // A database that is not listed, or that Quorate ignores, would not be restored.
-    let known = group.status.iter().flat_map(|status| &status.databases);
-    let unlisted = known.filter(|it| it.state.as_deref() == Some("Unlisted"));
-    spec.databases.extend(unlisted.map(|it| Database {
-        master_key_password_secret: None,
-        name: it.name.clone(),
-        management: None,
-        restore_from: None,
-    }));
+    spec.databases.extend(group.unlisted_databases().map(Database::named));
     spec.databases.iter_mut().for_each(|database| database.management = None);
     let text = to_yaml(&json!(made)).map_err(|error| error.to_string())?;
     Ok(Output::Document(comments(&notes) + &text))
 }
 
-/// What the status has against a restore to `at`. An error: the backups do not have that time.
+/// A warning if the status cannot confirm a restore to `at`. Fails if the backups lack that time.
 fn doubt_about(
     group: &AvailabilityGroup,
     at: Timestamp,
@@ -80,7 +73,7 @@ fn doubt_about(
     }
     // The backups of earlier versions are listed only once an hour.
     let is_listed =
-        group.spec.stage_of.is_none() || backup.lines.iter().any(|it| it.group.is_some());
+        group.spec.stage_of.is_none() || backup.lines.iter().any(|line| line.group.is_some());
     let Some(own) = backup.recoverable_from.as_ref().filter(|_| is_listed) else {
         return Ok(Some(format!(
             "The status of {name} does not say what can be restored. {check}."
@@ -105,7 +98,7 @@ fn beside(
     let mut spec: AvailabilityGroupSpec =
         serde_json::from_value(copy).map_err(|error| error.to_string())?;
     // The original's Secrets lead its applications to the original.
-    for secret in spec.logins.iter_mut().flat_map(|it| &mut it.connection_secret) {
+    for secret in spec.logins.iter_mut().flat_map(|login| &mut login.connection_secret) {
         *secret = format!("{secret}-{name}");
     }
     spec.services =
@@ -126,7 +119,7 @@ fn in_its_place(group: &AvailabilityGroup) -> Result<(AvailabilityGroup, Vec<Str
         ));
     }
     let status = group.status.clone().unwrap_or_default();
-    if let Some(replica) = status.replicas.iter().find(|it| !it.unreplicated.is_empty()) {
+    if let Some(replica) = status.replicas.iter().find(|replica| !replica.unreplicated.is_empty()) {
         return Err(format!(
             "{} has data of {} that is in no backup, and its volume would have to go. To fix: add \
              that to the group, or save and drop it, or restore into another name",
@@ -154,7 +147,7 @@ fn in_its_place(group: &AvailabilityGroup) -> Result<(AvailabilityGroup, Vec<Str
         format!("4. {}", kubectl("apply -f FILE")),
     ];
     let recoverable = condition(&status, ConditionType::Recoverable);
-    if let Some(unsaved) = recoverable.filter(|it| !is_true(it)) {
+    if let Some(unsaved) = recoverable.filter(|found| !is_true(found)) {
         notes.push(format!(
             "The volumes may have more than the backups, so keep a copy: {}",
             unsaved.message

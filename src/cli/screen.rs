@@ -18,8 +18,8 @@ pub fn ago(time: Timestamp, now: Timestamp) -> String {
     format!("{time} ({number} {unit} ago)")
 }
 
-/// Text without the control characters of terminals. Instances and containers of strangers write
-/// into messages.
+/// Text without the control characters of terminals. Messages may quote untrusted instances and
+/// containers.
 pub fn printable(text: &str) -> String {
     text.chars().filter(|c| *c == '\n' || !c.is_control()).collect()
 }
@@ -33,7 +33,7 @@ static KUBECTL_OPTIONS: OnceLock<String> = OnceLock::new();
 /// Every command that is suggested from now on gets these options. Without them, it would act on
 /// another cluster.
 pub fn set_kubectl_options(options: &[String]) {
-    KUBECTL_OPTIONS.get_or_init(|| options.iter().map(|it| shell_word(it) + " ").collect());
+    KUBECTL_OPTIONS.get_or_init(|| options.iter().map(|word| shell_word(word) + " ").collect());
 }
 
 /// Text as one word for a POSIX shell.
@@ -75,6 +75,11 @@ fn with_firm_commands(text: &str) -> String {
         out += &format!("{}{rest}", kubectl(command).replace(' ', FIRM));
     }
     out
+}
+
+/// A paragraph without a heading.
+pub fn as_paragraph(text: &str) -> String {
+    wrapped("", text)
 }
 
 /// A paragraph whose lines begin below the text of the first one.

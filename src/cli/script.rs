@@ -128,19 +128,15 @@ fn prepared(arguments: &ScriptArguments) -> Result<(ParsedScript, Order), String
     let password =
         fs::read_to_string(&arguments.password_file).map_err(named(&arguments.password_file))?;
     let links: Result<_, _> = arguments.link.iter().cloned().map(TryInto::try_into).collect();
+    let authorities = fs::read(&arguments.authorities).map_err(named(&arguments.authorities))?;
+    let database = arguments.database.clone().try_into();
     let order = Order {
         host: arguments.host.clone(),
         port: arguments.port,
-        authorities: fs::read(&arguments.authorities)
-            .map_err(named(&arguments.authorities))?
-            .into(),
+        authorities: authorities.into(),
         login: arguments.login.clone(),
         password: Secret::new(password.trim_end_matches(['\r', '\n'])),
-        database: arguments
-            .database
-            .clone()
-            .try_into()
-            .map_err(|error| format!("--database {error}"))?,
+        database: database.map_err(|error| format!("--database {error}"))?,
         barrier: arguments.barrier.clone(),
         attempt: arguments.attempt.clone(),
         completion: arguments.completion.clone(),

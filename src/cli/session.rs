@@ -1,8 +1,12 @@
 //! The requests that commands make in a namespace.
 
 use crate::api::Kind;
-use kube::{Api, Client, ResourceExt as _, api::PostParams};
+use kube::{
+    Api, Client, ResourceExt as _,
+    api::{ListParams, Patch, PatchParams, PostParams},
+};
 use serde::Serialize;
+use serde_json::Value;
 use std::error::Error;
 
 /// A client, and the namespace in which a command works.
@@ -18,7 +22,7 @@ impl KubeSession {
     }
 
     pub(super) async fn get<K: Kind>(&self, name: &str) -> Result<Option<K>, String> {
-        self.api().get_opt(name).await.map_err(|error| in_words(&error))
+        self.api().get_opt(name).await.map_err(in_words)
     }
 
     /// An object by its name. It is an error if there is none.
@@ -26,6 +30,15 @@ impl KubeSession {
         self.get(name)
             .await?
             .ok_or_else(|| format!("namespace {} has no {} {name}", self.namespace, K::kind(&())))
+    }
+
+    pub(super) async fn list<K: Kind>(&self) -> kube::Result<Vec<K>> {
+        Ok(self.api().list(&ListParams::default()).await?.items)
+    }
+
+    pub(super) async fn merge<K: Kind>(&self, name: &str, patch: Value) -> Result<(), String> {
+        let params = PatchParams::default();
+        self.api::<K>().patch(name, &params, &Patch::Merge(patch)).await.map(drop).map_err(in_words)
     }
 
     /// Creates a request under a new name that begins with that of its group. Returns the name.
@@ -36,12 +49,8 @@ impl KubeSession {
     ) -> Result<String, String> {
         request.meta_mut().name = None;
         request.meta_mut().generate_name = Some(format!("{group}-"));
-        Ok(self
-            .api()
-            .create(&PostParams::default(), &request)
-            .await
-            .map_err(|error| in_words(&error))?
-            .name_any())
+        let created = self.api().create(&PostParams::default(), &request).await;
+        Ok(created.map_err(in_words)?.name_any())
     }
 }
 
@@ -54,8 +63,21 @@ pub(super) fn without_kind(argument: &str) -> &str {
     argument.split_once('/').filter(|(kind, _)| is_kind(kind)).map_or(argument, |(_, name)| name)
 }
 
-/// An error with its causes.
-pub fn in_words(error: &(dyn Error + 'static)) -> String {
+/// Treats an error with this HTTP status code as an empty answer.
+pub(super) fn tolerating<T: Default>(code: u16, answer: kube::Result<T>) -> Result<T, String> {
+    match answer {
+        Err(kube::Error::Api(status)) if status.code == code => Ok(T::default()),
+        answer => answer.map_err(in_words),
+    }
+}
+
+/// An error with its causes, and a remedy if one is known.
+pub fn in_words(error: impl Error + 'static) -> String {
+    with_causes(&error)
+}
+
+/// The same for a boxed error.
+pub(super) fn with_causes(error: &(dyn Error + 'static)) -> String {
     if let Some(kube::Error::Api(status)) = error.downcast_ref()
         && !status.message.is_empty()
     {

@@ -113,7 +113,7 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
         _ if takes_readers => "To read, add --read".into(),
         Some(primary) => {
             let database = main_database(group).map(|(name, _)| shell_word(name));
-            let database = database.map(|it| format!(" --database {it}")).unwrap_or_default();
+            let database = database.map(|name| format!(" --database {name}")).unwrap_or_default();
             format!("To read on the primary, use --on {primary}{database} without --read")
         }
         None => "To read on a replica, name it with --on".into(),
@@ -137,16 +137,16 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
             )
         });
     }
-    // The trigger that keeps writers out lets this login in.
-    if status.election.as_ref().and_then(|it| it.role).is_some_and(|role| role.replaced) {
+    // The logon trigger that blocks writers admits this login, so the command has to refuse.
+    let election = status.election.as_ref();
+    if election.and_then(|election| election.role).is_some_and(|role| role.replaced) {
         return Err(format!(
             "writes to the primary of {name} may be lost, because its users are on another \
              version. {to_read}"
         ));
     }
-    if let Some(upgrade) = status
-        .upgrade
-        .filter(|upgrade| upgrade.fence.as_ref().is_some_and(FenceStatus::keeps_writers_out))
+    if let Some(upgrade) = &status.upgrade
+        && upgrade.fence.as_ref().is_some_and(FenceStatus::keeps_writers_out)
     {
         return Err(format!(
             "writes to the primary of {name} may be lost, because RollingUpgrade {} replaces this \
@@ -154,13 +154,11 @@ pub fn pod(group: &AvailabilityGroup, read: bool) -> Result<String, String> {
             upgrade.name
         ));
     }
-    let is_superseded = status
-        .election
-        .as_ref()
-        .and_then(|it| it.twin.as_ref())
-        .is_some_and(|twin| twin.state.is_fenced());
+    let twin = election.and_then(|election| election.twin.as_ref());
+    let is_superseded = twin.is_some_and(|twin| twin.state.is_fenced());
     // This reason also shows a trigger whose upgrade is gone.
-    if is_superseded || status.conditions.iter().any(|it| it.reason == Reason::ReadOnly.as_str()) {
+    let is_fenced = status.conditions.iter().any(|found| found.reason == Reason::ReadOnly.as_str());
+    if is_superseded || is_fenced {
         return Err(format!(
             "writes to the primary of {name} may be lost, because this group is fenced. To see \
              why: kubectl quorate why {name} -n {namespace}. {to_read}"
@@ -183,12 +181,8 @@ pub fn run(
     let pipe = format!("/tmp/quorate-{}-{}", std::process::id(), Timestamp::now().as_millisecond());
     let exec = |flags: &[&str], script: &str| {
         let mut command = cluster.kubectl(&place.namespace);
-        command.arg("exec").args(flags).args([
-            place.pod.as_str(),
-            "--container",
-            resources::CONTAINER,
-            "--",
-        ]);
+        command.arg("exec").args(flags);
+        command.args([&place.pod, "--container", resources::CONTAINER, "--"]);
         command.args(["sh", "-c", script, &pipe]);
         command
     };
@@ -213,7 +207,7 @@ pub fn run(
         .spawn();
     let ended = sqlcmd.map_err(absent).and_then(|mut sqlcmd| {
         // If this fails, sqlcmd has ended at an error, which it has printed.
-        let _ = sqlcmd.stdin.take().zip(script).map(|(mut to, it)| to.write_all(it.as_bytes()));
+        let _ = sqlcmd.stdin.take().zip(script).map(|(mut to, sql)| to.write_all(sql.as_bytes()));
         sqlcmd.wait().map_err(absent)
     });
     let _ = giver.kill();

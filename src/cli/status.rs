@@ -1,4 +1,4 @@
-//! `kubectl quorate status`: one screen about a group, for an administrator who was woken up.
+//! `kubectl quorate status`: one screen about a group, for the administrator on call.
 
 use super::{
     KubeSession,
@@ -6,7 +6,7 @@ use super::{
     diagnosis::{self, OperatorState, SCREEN_HEIGHT},
     names::{self, CommandEffect, FoundGroup},
     operator::{Leader, leader},
-    screen::{ago, printable, wrapped},
+    screen::{ago, as_paragraph, printable, wrapped},
     session::in_words,
     upgrade_screen,
 };
@@ -34,57 +34,50 @@ pub async fn status(session: KubeSession, group: Option<String>) -> Result<Strin
     if let Some(argument) = group {
         let (note, group) = find_noted(&session, &argument).await?;
         let describe = |upgrade: &_| upgrade_screen::screen(upgrade, now);
-        let upgrades = match diagnosis::of(&group).outage {
-            true => String::new(),
-            false => upgrade_screen::of_group(&session, &group, describe).await,
-        };
+        let upgrades = upgrade_screen::of_group(&session, &group, describe).await;
         let height = SCREEN_HEIGHT.saturating_sub(note.lines().count());
         return Ok(format!("{}{note}{upgrades}", sized_screen(&group, &operator, now, height)));
     }
-    let head = operator.warning(now);
-    let all = session.api().list(&ListParams::default()).await.map_err(|error| in_words(&error))?;
-    let one = |group: &AvailabilityGroup| {
-        wrapped("", &format!("{}: {}", group.name_any(), summary(group, now)))
-    };
-    let all: String = all.items.iter().map(one).collect();
-    Ok(if all.is_empty() {
-        format!("namespace {} has no AvailabilityGroup", session.namespace)
-    } else {
-        head + &all
-    })
+    let groups = session.list::<AvailabilityGroup>().await.map_err(in_words)?;
+    if groups.is_empty() {
+        return Ok(format!("namespace {} has no AvailabilityGroup", session.namespace));
+    }
+    Ok(operator.warning(now) + &summaries(&groups, AvailabilityGroup::name_any, now))
 }
 
-/// The group that a person means, and the line that says so if that is not evident.
+/// A paragraph for each group, which begins with its `title`.
+fn summaries(
+    groups: &[AvailabilityGroup],
+    title: fn(&AvailabilityGroup) -> String,
+    now: Timestamp,
+) -> String {
+    let one = |group| as_paragraph(&format!("{}: {}", title(group), summary(group, now)));
+    groups.iter().map(one).collect()
+}
+
+/// Resolves a group's name. Also returns a note if the group has another name, or is not online.
 pub(super) async fn find_noted(
     session: &KubeSession,
     argument: &str,
 ) -> Result<(String, AvailabilityGroup), String> {
     let FoundGroup { name, note } = names::group(session, argument, CommandEffect::Reads).await?;
-    let note = note.map(|note| wrapped("", &note)).unwrap_or_default();
+    let note = note.map(|note| as_paragraph(&note)).unwrap_or_default();
     Ok((note, session.find(&name).await?))
 }
 
 /// Lists the groups of all namespaces.
 pub async fn everywhere(session: KubeSession) -> Result<String, String> {
     let now = Timestamp::now();
-    let head = silence(&session, now).await;
-    let all = Api::all(session.client)
-        .list(&ListParams::default())
-        .await
-        .map_err(|error| in_words(&error))?;
-    let one = |group: &AvailabilityGroup| {
-        wrapped(
-            "",
-            &format!(
-                "{}/{}: {}",
-                group.namespace().unwrap_or_default(),
-                group.name_any(),
-                summary(group, now)
-            ),
-        )
+    let warning = operator_state(&session, now).await.warning(now);
+    let groups =
+        Api::all(session.client).list(&ListParams::default()).await.map_err(in_words)?.items;
+    if groups.is_empty() {
+        return Ok("the cluster has no AvailabilityGroup".into());
+    }
+    let title = |group: &AvailabilityGroup| {
+        format!("{}/{}", group.namespace().unwrap_or_default(), group.name_any())
     };
-    let all: String = all.items.iter().map(one).collect();
-    Ok(if all.is_empty() { "the cluster has no AvailabilityGroup".into() } else { head + &all })
+    Ok(warning + &summaries(&groups, title, now))
 }
 
 /// How often `--watch` asks. No event shows that the operator has stopped.
@@ -105,11 +98,6 @@ pub async fn watch(status: impl AsyncFn() -> Result<String, String>) -> Result<S
     }
 }
 
-/// What has to be printed first if no operator runs, or if nobody knows. Empty if one runs.
-pub(super) async fn silence(session: &KubeSession, now: Timestamp) -> String {
-    operator_state(session, now).await.warning(now)
-}
-
 pub(super) async fn operator_state(session: &KubeSession, now: Timestamp) -> OperatorState {
     match leader(session).await {
         Ok(leader) if leader.runs(now) => OperatorState::Runs,
@@ -120,7 +108,8 @@ pub(super) async fn operator_state(session: &KubeSession, now: Timestamp) -> Ope
 
 /// Says so if no operator may be there to serve a request.
 pub(super) async fn warn_of_silence(session: &KubeSession) {
-    eprint!("{}", silence(session, Timestamp::now()).await);
+    let now = Timestamp::now();
+    eprint!("{}", operator_state(session, now).await.warning(now));
 }
 
 const MAX_PROGRESS_LINES: usize = 4;
@@ -144,7 +133,8 @@ fn progress(work: &crate::model::status::ProgressStatus, now: Timestamp) -> Stri
         }
         (None, None) => "its end is not in sight".into(),
     };
-    let left = work.remaining_bytes.map(|it| format!("{} left", size_in_words(it.unsigned_abs())));
+    let left =
+        work.remaining_bytes.map(|bytes| format!("{} left", size_in_words(bytes.unsigned_abs())));
     let figures = [work.percent.map(|percent| format!("{percent} %")), left, Some(end)];
     let figures: Vec<_> = figures.into_iter().flatten().collect();
     let database = work.database.as_deref().unwrap_or("a database");
@@ -154,21 +144,16 @@ fn progress(work: &crate::model::status::ProgressStatus, now: Timestamp) -> Stri
 /// What can be restored.
 fn backups(status: &AvailabilityGroupStatus, recoverable: &Condition) -> String {
     let backup = status.backup.clone().unwrap_or_default();
-    let mut parts = vec![format!(
-        "{}{}",
-        if is_true(recoverable) { "" } else { "NOT RECOVERABLE: " },
-        recoverable.message
-    )];
+    let alarm = if is_true(recoverable) { "" } else { "NOT RECOVERABLE: " };
+    let mut parts = vec![format!("{alarm}{}", recoverable.message)];
     parts.extend(backup.recoverable_from.map(|from| format!("earliest restore point {}", from.0)));
     let earlier = backup.lines.iter().filter(|line| line.group.is_some());
     let first = earlier.filter_map(|line| line.from.as_ref()).min();
     parts.extend(first.map(|from| format!("backups of earlier versions begin at {}", from.0)));
     parts.extend(backup.recoverable_to.map(|to| format!("latest {}", to.0)));
-    parts.extend(
-        backup.holes.iter().map(|hole| {
-            format!("{} has a gap from {} to {}", hole.database, hole.from.0, hole.to.0)
-        }),
-    );
+    for hole in &backup.holes {
+        parts.push(format!("{} has a gap from {} to {}", hole.database, hole.from.0, hole.to.0));
+    }
     parts.join("; ")
 }
 
@@ -221,24 +206,17 @@ fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timesta
         line("No failover", &unready.message);
     }
     if let Some(quorum) = &status.quorum {
-        line(
-            "Commit quorum",
-            &format!("{quorum} (synchronized secondaries for which each commit waits)"),
-        );
+        let meaning = "synchronized secondaries for which each commit waits";
+        line("Commit quorum", &format!("{quorum} ({meaning})"));
     }
     if let Some(last) = &status.last_failover {
         let seconds = last.seconds();
         let since = if last.writes_blocked { ", and no writes since" } else { "" };
         let from = last.from.as_deref().unwrap_or("none");
         let at = last.at.as_ref().map(|at| ago(at.0, now)).unwrap_or_default();
-        line(
-            "Last failover",
-            &format!(
-                "{at}, from {from} to {}, {}, {seconds:.1} s{since}",
-                last.to,
-                last.kind.to_lowercase()
-            ),
-        );
+        let kind = last.kind.to_lowercase();
+        let text = format!("{at}, from {from} to {}, {kind}, {seconds:.1} s{since}", last.to);
+        line("Last failover", &text);
     }
     if let Some(found) = condition(status, ConditionType::Imported) {
         line("Import", &format!("{}: {}", found.reason, found.message));
@@ -247,10 +225,8 @@ fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timesta
         let Some(import) = &database.import else { continue };
         if let Some(last) = &import.last_backup {
             let replicas = import.replicas.join(", ");
-            line(
-                "Imported",
-                &format!("{} as of {}, on {replicas}", database.name, ago(last.0, now)),
-            );
+            let time = ago(last.0, now);
+            line("Imported", &format!("{} as of {time}, on {replicas}", database.name));
         }
         import.unused_files.iter().for_each(|file| line("Not imported", file));
     }
@@ -258,10 +234,8 @@ fn details(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis, now: Timesta
         line("Backups", &backups(status, found));
     }
     if let Some(found) = condition(status, ConditionType::Proven) {
-        line(
-            "Drill",
-            &format!("{}{}", if is_true(found) { "" } else { "NOT PROVEN: " }, found.message),
-        );
+        let alarm = if is_true(found) { "" } else { "NOT PROVEN: " };
+        line("Drill", &format!("{alarm}{}", found.message));
     }
     for (kind, name) in OBJECTS {
         if let Some(found) = condition(status, kind) {
@@ -313,24 +287,18 @@ fn summary(group: &AvailabilityGroup, now: Timestamp) -> String {
 
 /// A table of the replicas.
 fn replicas(status: &AvailabilityGroupStatus) -> String {
-    let width = status
-        .replicas
-        .iter()
-        .map(|replica| replica.name.len())
-        .max()
-        .unwrap_or_default()
-        .max("REPLICA".len());
+    let lengths = status.replicas.iter().map(|replica| replica.name.len());
+    let width = lengths.fold("REPLICA".len(), usize::max);
     let mut out = format!(
         "{:<width$}  ROLE       MODE               CONNECTED  SYNCED  VERSION\n",
         "REPLICA"
     );
     // Only the primary knows who follows it.
-    let is_known = [ConditionType::Ready, ConditionType::Available]
-        .into_iter()
-        .zip([Reason::PrimaryUnreachable, Reason::CannotConnect])
-        .all(|(kind, reason)| {
-            condition(status, kind).is_none_or(|it| it.reason != reason.as_str())
-        });
+    let lacks = |kind, reason: Reason| {
+        condition(status, kind).is_none_or(|found| found.reason != reason.as_str())
+    };
+    let is_known = lacks(ConditionType::Ready, Reason::PrimaryUnreachable)
+        && lacks(ConditionType::Available, Reason::CannotConnect);
     let word = |holds| match holds {
         _ if !is_known => "?",
         true => "yes",
@@ -373,12 +341,8 @@ pub(super) fn replica<'a>(
 ) -> Result<&'a ReplicaStatus, String> {
     let all = || group.status.iter().flat_map(|status| &status.replicas);
     all().find(|replica| replica.name == name).ok_or_else(|| {
-        let names: Vec<_> = all().map(|replica| replica.name.as_str()).collect();
-        format!(
-            "{name} is not a replica of {}; choose one of {}",
-            group.name_any(),
-            names.join(", ")
-        )
+        let names = all().map(|replica| replica.name.as_str()).collect::<Vec<_>>().join(", ");
+        format!("{name} is not a replica of {}; choose one of {names}", group.name_any())
     })
 }
 

@@ -4,7 +4,7 @@ use super::{
     KubeSession,
     failover::{ask, planned},
     force::{Accept, forced},
-    screen::wrapped,
+    screen::{as_paragraph, wrapped},
 };
 use crate::{
     api::{self, AvailabilityGroup, v1alpha1::FailoverSpec},
@@ -56,15 +56,12 @@ pub async fn lead(session: KubeSession, name: &str, accept: impl Accept) -> Resu
         .filter(|twin| twin.era.is_some())
         .ok_or_else(|| no_twin(name))?;
     let mut known =
-        wrapped("", &format!("{name} {} in era {}.", twin.role, twin.era.unwrap_or_default()));
+        as_paragraph(&format!("{name} {} in era {}.", twin.role, twin.era.unwrap_or_default()));
     known.extend(twin.evidence.iter().map(|line| wrapped("  ", line)));
-    known += &wrapped(
-        "",
-        &format!(
-            "If {name} becomes the leader, all commits that only its twin has, or still accepts, \
-             are lost."
-        ),
-    );
+    known += &as_paragraph(&format!(
+        "If {name} becomes the leader, all commits that only its twin has, or still accepts, \
+         are lost."
+    ));
     let spec = FailoverSpec {
         leader: Some(name.into()),
         expected_era: twin.era,

@@ -2,8 +2,9 @@
 //! it is, and what to type.
 
 use super::{
-    KubeSession, names,
-    screen::wrapped,
+    KubeSession, diagnosis, names,
+    screen::{as_paragraph, wrapped},
+    session::in_words,
     upgrade_facts::{condition, database_name, follows, ready_reason, record, was_discarded},
 };
 use crate::{
@@ -23,17 +24,20 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp}
 use kube::ResourceExt as _;
 use strum::VariantArray as _;
 
-/// Describes the upgrades of a group.
+/// Describes the upgrades of a group, unless it has an outage.
 pub(super) async fn of_group(
     session: &KubeSession,
     group: &AvailabilityGroup,
     describe: impl Fn(&RollingUpgrade) -> String,
 ) -> String {
+    if diagnosis::of(group).outage {
+        return String::new();
+    }
     let claim = group.status.as_ref().and_then(|status| status.upgrade.as_ref());
-    match (names::all(session).await, claim) {
+    match (session.list().await.map_err(in_words), claim) {
         (Ok(all), _) => names::concerning(all, &group.name_any()).iter().map(describe).collect(),
         (Err(why), Some(claim)) => {
-            wrapped("", &format!("RollingUpgrade {} cannot be read: {why}", claim.name))
+            as_paragraph(&format!("RollingUpgrade {} cannot be read: {why}", claim.name))
         }
         (Err(_), None) => String::new(),
     }
@@ -46,23 +50,16 @@ pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
     let step = names::step(upgrade);
     let mut out = String::from("\n");
     let mut line = |name: &str, text: &str| out += &wrapped(&format!("{name:<15}"), text);
-    line(
-        "Upgrade",
-        &format!(
-            "{}, from {} to {}, attempt {}",
-            upgrade.name_any(),
-            spec.production.availability_group,
-            spec.stage.availability_group,
-            status.attempt.unwrap_or(1)
-        ),
-    );
-    let done = status.steps.iter().filter(|it| it.took.is_some()).map(|it| &it.name);
+    let (old, new) = (&spec.production.availability_group, &spec.stage.availability_group);
+    let attempt = status.attempt.unwrap_or(1);
+    line("Upgrade", &format!("{}, from {old} to {new}, attempt {attempt}", upgrade.name_any()));
+    let done = status.steps.iter().filter(|step| step.took.is_some()).map(|step| &step.name);
     if let Some(done) = list(done) {
         line("Done", &done);
     }
     line("Now", &format!("{step}: {}", message(upgrade)));
     let rehearses =
-        spec.rehearsal.is_some() || record(upgrade).is_some_and(|it| it.inputs.converts);
+        spec.rehearsal.is_some() || record(upgrade).is_some_and(|record| record.inputs.converts);
     let is_ahead = |later: &&UpgradeStep| {
         (step < **later && **later < UpgradeStep::Retiring)
             && (**later != UpgradeStep::Rehearsing || rehearses)
@@ -85,7 +82,7 @@ pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
 
 /// `SafeToRetire`, while only the old version has some data, or may have.
 fn only_copies(upgrade: &RollingUpgrade) -> Option<&Condition> {
-    condition(upgrade, ConditionType::SafeToRetire).filter(|it| it.reason == ONLY_COPIES)
+    condition(upgrade, ConditionType::SafeToRetire).filter(|safe| safe.reason == ONLY_COPIES)
 }
 
 /// The same in one paragraph.
@@ -93,21 +90,21 @@ pub(super) fn paragraph(upgrade: &RollingUpgrade) -> String {
     let step = names::step(upgrade);
     let turn = your_turn(upgrade).map(|what| format!(". Your turn: {what}")).unwrap_or_default();
     let name = upgrade.name_any();
-    wrapped("", &format!("Upgrade {name}, {step}: {}{turn}", message(upgrade)))
+    as_paragraph(&format!("Upgrade {name}, {step}: {}{turn}", message(upgrade)))
 }
 
 fn message(upgrade: &RollingUpgrade) -> &str {
-    condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |it| &it.message)
+    condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |ready| &ready.message)
 }
 
 fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
     let status = upgrade.status.as_ref()?;
     // The record has the limit with which the attempt began.
     let recorded = record(upgrade).map(|record| record.inputs.desired.read_only_limit());
-    let of_spec = upgrade.spec.read_only.as_ref().and_then(|it| it.maximum_seconds);
+    let of_spec = upgrade.spec.read_only.as_ref().and_then(|window| window.maximum_seconds);
     let allowed = recorded.unwrap_or(of_spec.unwrap_or(DEFAULT_READ_ONLY_SECONDS).into());
     let Some(window) = &status.read_only else {
-        let expected = status.rehearsal.as_ref().and_then(|it| it.expected);
+        let expected = status.rehearsal.as_ref().and_then(|last| last.expected);
         let expected = expected.map(|seconds| format!("; {seconds} s are expected"));
         let time = format!("not yet; at most {allowed} s{}", expected.unwrap_or_default());
         return (names::step(upgrade) <= UpgradeStep::ReadyForUpgrade).then_some(time);
@@ -134,8 +131,8 @@ fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
     let holds = |kind| condition(upgrade, kind).is_some_and(is_true);
     let approvals = upgrade.spec.approvals.as_ref();
     let mut given = upgrade.status.iter().flat_map(|status| &status.approvals);
-    let awaits_retire = approvals.is_some_and(|it| it.retire == Some(ApprovalMode::Manual))
-        && !given.any(|it| it.step == Approval::Retire.to_string());
+    let awaits_retire = approvals.is_some_and(|all| all.retire == Some(ApprovalMode::Manual))
+        && !given.any(|approval| approval.step == Approval::Retire.to_string());
     let reason = ready_reason(upgrade)?;
     let what = match (names::step(upgrade), reason) {
         (UpgradeStep::ReadyForUpgrade, Reason::AwaitingApproval) => approve(Approval::Start),

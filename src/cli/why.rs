@@ -4,7 +4,7 @@ use super::{
     KubeSession,
     conditions::{condition, is_current, trouble},
     diagnosis::{self, OperatorState, SCREEN_HEIGHT},
-    screen::wrapped,
+    screen::as_paragraph,
     status::{OBJECTS, find_noted, operator_state, other_warnings},
     upgrade_screen,
 };
@@ -21,10 +21,7 @@ pub async fn why(session: KubeSession, name: &str) -> Result<(String, bool), Str
     let (note, group) = find_noted(&session, name).await?;
     let height = SCREEN_HEIGHT.saturating_sub(note.lines().count());
     let (text, is_well) = sized_paragraph(&group, &operator, now, height);
-    let upgrades = match diagnosis::of(&group).outage {
-        true => String::new(),
-        false => upgrade_screen::of_group(&session, &group, upgrade_screen::paragraph).await,
-    };
+    let upgrades = upgrade_screen::of_group(&session, &group, upgrade_screen::paragraph).await;
     Ok((format!("{text}{note}{upgrades}"), is_well && operator == OperatorState::Runs))
 }
 
@@ -43,7 +40,7 @@ fn sized_paragraph(
     let mut text = diagnosis::screen(group, operator, now, height);
     let diagnosis = diagnosis::of(group);
     let status = group.status.as_ref();
-    let found = status.and_then(|it| Some((it, condition(it, ConditionType::Ready)?)));
+    let found = status.and_then(|status| Some((status, condition(status, ConditionType::Ready)?)));
     let Some((status, ready)) = found.filter(|_| !diagnosis.outage) else { return (text, false) };
     let is_ready = trouble(status).is_none();
     let failover = condition(status, ConditionType::FailoverReady);
@@ -51,7 +48,7 @@ fn sized_paragraph(
     if is_ready && !can_fail_over {
         let why = failover.map_or("", |failover| &failover.message);
         text +=
-            &wrapped("", &format!("If the primary failed now, no replica would take over: {why}"));
+            &as_paragraph(&format!("If the primary failed now, no replica would take over: {why}"));
     }
     text += &other_problems(status, &diagnosis);
     (text, is_ready && can_fail_over && is_current(group, ready))
@@ -65,7 +62,7 @@ fn other_problems(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis) -> St
         (ConditionType::TwinFollows, "Twin"),
     ];
     let unmet = parts.into_iter().chain(OBJECTS).filter_map(|(kind, name)| {
-        let unmet = condition(status, kind).filter(|it| !is_true(it))?;
+        let unmet = condition(status, kind).filter(|found| !is_true(found))?;
         let causes = diagnosis.other_causes.get(&unmet.type_).map(Vec::as_slice);
         Some((format!("{name}, {}", unmet.reason), &unmet.message, causes))
     });
@@ -75,7 +72,7 @@ fn other_problems(status: &AvailabilityGroupStatus, diagnosis: &Diagnosis) -> St
     let paragraph = |(head, message, causes): (String, &String, Option<&[String]>)| {
         let causes = causes.filter(|_| diagnosis.remedy.is_some());
         let text = causes.map_or_else(|| message.clone(), |causes| causes.join("; "));
-        wrapped("", &format!("{head}: {text}"))
+        as_paragraph(&format!("{head}: {text}"))
     };
     unmet.chain(warnings).map(paragraph).collect()
 }

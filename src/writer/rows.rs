@@ -10,7 +10,7 @@ use clap::Args;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use tiberius::Config;
+use tiberius::{Config, Row};
 use tokio::time::{sleep, timeout};
 
 use super::endpoint::{Connection, SqlEndpoint};
@@ -92,6 +92,7 @@ fn now() -> i64 {
     Timestamp::now().as_microsecond()
 }
 
+#[derive(Default)]
 struct Tally {
     acknowledged: u64,
     refused: u64,
@@ -110,18 +111,14 @@ impl RowWriter {
         let make = format!(
             "IF OBJECT_ID(N'dbo.{table}') IS NULL CREATE TABLE dbo.{table} (id bigint NOT NULL)"
         );
-        self.server.batch(&mut connection, make).await.map_err(|error| error.to_string())?;
-        let rows = self
-            .server
-            .batch(&mut connection, "SELECT @@SERVERNAME".to_owned())
-            .await
-            .map_err(|error| error.to_string())?;
-        let server = rows
-            .first()
-            .and_then(|row| row.try_get::<&str, _>(0).ok().flatten())
-            .unwrap_or("?")
-            .to_owned();
-        Ok((connection, server))
+        self.query(&mut connection, make).await?;
+        let rows = self.query(&mut connection, "SELECT @@SERVERNAME".into()).await?;
+        let server = rows.first().and_then(|row| row.try_get::<&str, _>(0).ok().flatten());
+        Ok((connection, server.unwrap_or("?").to_owned()))
+    }
+
+    async fn query(&self, connection: &mut Connection, sql: String) -> Result<Vec<Row>, String> {
+        self.server.batch(connection, sql).await.map_err(|error| error.to_string())
     }
 
     /// Writes until `stop` returns, or the time is over.
@@ -130,24 +127,11 @@ impl RowWriter {
         let mut file: Box<dyn std::io::Write> = if self.ledger.as_os_str() == "-" {
             Box::new(std::io::stdout())
         } else {
-            Box::new(
-                File::options()
-                    .create(true)
-                    .append(true)
-                    .open(&self.ledger)
-                    .map_err(|error| self.of_ledger(&error))?,
-            )
+            let opened = File::options().create(true).append(true).open(&self.ledger);
+            Box::new(opened.map_err(|error| self.of_ledger(&error))?)
         };
         let began = Instant::now();
-        let mut tally = Tally {
-            acknowledged: 0,
-            refused: 0,
-            unknown: 0,
-            shown: 0,
-            last: None,
-            server: String::new(),
-            trouble: String::new(),
-        };
+        let mut tally = Tally::default();
         // The numbers begin with the present time. Rows of an earlier run of this writer therefore
         // have lower numbers.
         let mut id = now();
@@ -192,22 +176,17 @@ impl RowWriter {
             let answer = self.server.batch(open, insert).await;
             let (outcome, text) = judge(answer.map(|rows| rows.len()));
             let server = unnamed_server.take_if(|_| outcome == RowOutcome::Acknowledged);
-            file.write_all(
-                answered(id, outcome, now(), server.as_ref().unwrap_or(&text)).as_bytes(),
-            )
-            .map_err(|error| self.of_ledger(&error))?;
+            let entry = answered(id, outcome, now(), server.as_ref().unwrap_or(&text));
+            file.write_all(entry.as_bytes()).map_err(|error| self.of_ledger(&error))?;
             tally.count(outcome, text, self.outage, began);
-            if outcome != RowOutcome::Acknowledged {
+            if outcome == RowOutcome::Acknowledged {
+                sleep(Duration::from_millis(self.pause)).await;
+            } else {
                 // A connection may outlive the role of its server. A client that keeps it would be
                 // refused for ever.
                 connection = None;
+                sleep(retry).await;
             }
-            sleep(if outcome == RowOutcome::Acknowledged {
-                Duration::from_millis(self.pause)
-            } else {
-                retry
-            })
-            .await;
         }
         Ok(())
     }
@@ -278,9 +257,8 @@ impl RowWriter {
     async fn found(&self, config: &Config) -> Result<Vec<i64>, String> {
         let mut connection = self.server.connect(config).await?;
         let rows =
-            self.server.batch(&mut connection, format!("SELECT id FROM dbo.{}", self.table)).await;
-        let rows = rows.map_err(|error| error.to_string())?;
-        let id = |row: &tiberius::Row| {
+            self.query(&mut connection, format!("SELECT id FROM dbo.{}", self.table)).await?;
+        let id = |row: &Row| {
             row.try_get::<i64, _>(0).ok().flatten().ok_or("a row without an id".to_owned())
         };
         rows.iter().map(id).collect()
@@ -317,11 +295,8 @@ impl Tally {
         match outcome {
             RowOutcome::Acknowledged => {
                 self.acknowledged += 1;
-                if let Some(gap) = self
-                    .last
-                    .map(|last| last.elapsed())
-                    .filter(|gap| *gap > Duration::from_millis(outage))
-                {
+                let gap = self.last.map(|last| last.elapsed()).unwrap_or_default();
+                if gap > Duration::from_millis(outage) {
                     let (at, gap) = (began.elapsed().as_secs_f64(), gap.as_secs_f64());
                     println!(
                         "{at:>7.1} s  writable again on {} after {gap:.2} s without an \

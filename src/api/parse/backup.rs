@@ -29,6 +29,11 @@ pub(super) fn backups(
     let spec = &object.spec;
     let namespace = object.metadata.namespace.as_deref().unwrap_or_default();
     let backup = spec.backup.as_ref().and_then(|policy| backup(validator, policy, namespace));
+    // A restore reads the store of `spec.backup`, unless it names another.
+    let store_of = |validator: &mut Validator, field: &str, own: &Option<spec::Store>| match own {
+        Some(own) => Some(store(validator, &format!("{field}.store"), own, namespace)),
+        None => backup.as_ref().map(|backup| backup.store.clone()),
+    };
     let restore_from = spec.restore_from.as_ref().and_then(|from| {
         let has_store = from.store.is_some() || spec.backup.is_some();
         validator.require(
@@ -37,10 +42,7 @@ pub(super) fn backups(
             "is missing",
             "set it, or spec.backup",
         );
-        let own = from
-            .store
-            .as_ref()
-            .map(|own| store(validator, "spec.restoreFrom.store", own, namespace));
+        let store = store_of(validator, "spec.restoreFrom", &from.store);
         let group = GroupName::new(from.group.as_deref().unwrap_or(name.as_str()));
         validator.require(
             group.is_ok(),
@@ -52,7 +54,7 @@ pub(super) fn backups(
         let names_source =
             from.group.is_some() || from.point_in_time.is_some() || from.line.is_some();
         Some(RestoreFrom {
-            store: own.or_else(|| Some(backup.as_ref()?.store.clone()))?,
+            store: store?,
             group: group.ok()?,
             moment: point_in_time(validator, "spec.restoreFrom", from.point_in_time.as_deref()),
             line: from.line.as_deref().map(str::to_lowercase),
@@ -77,14 +79,8 @@ pub(super) fn backups(
             era: from.era.map(i32::unsigned_abs),
             line: from.line.as_deref().map(str::to_lowercase),
         };
-        let own = from
-            .store
-            .as_ref()
-            .map(|own| store(validator, &format!("{field}.store"), own, namespace));
-        Some((
-            DatabaseName::new(&database.name).ok()?,
-            (source, own.or_else(|| Some(backup.as_ref()?.store.clone()))?),
-        ))
+        let store = store_of(validator, &field, &from.store);
+        Some((DatabaseName::new(&database.name).ok()?, (source, store?)))
     });
     let settings = BackupSettings { sources: sources.collect(), backup, restore_from, import_from };
     one_secret_per_container(validator, &settings);
@@ -141,7 +137,7 @@ fn backup(validator: &mut Validator, spec: &spec::BackupPolicy, namespace: &str)
         "spec.backup.logIntervalSeconds",
         spec.log_interval_seconds,
         30..=3_600,
-        crate::api::v1alpha1::backup::DEFAULT_LOG_INTERVAL_SECONDS,
+        spec::DEFAULT_LOG_INTERVAL_SECONDS,
     );
     let retention_days =
         validator.number("spec.backup.retentionDays", spec.retention_days, 1..=3_650, 14);
@@ -249,9 +245,9 @@ fn one_secret_per_container(validator: &mut Validator, settings: &BackupSettings
     };
     // Either may be the one that was changed, so both parts of the spec have to wait.
     for (store, other) in [(a, b), (b, a)] {
-        let part = if settings.backup.as_ref().is_some_and(|it| it.store == *store) {
+        let part = if settings.backup.as_ref().is_some_and(|own| own.store == *store) {
             "backup"
-        } else if settings.restore_from.as_ref().is_some_and(|it| it.store == *store) {
+        } else if settings.restore_from.as_ref().is_some_and(|own| own.store == *store) {
             "restoreFrom"
         } else if settings.sources.values().any(|(_, own)| own == store) {
             "databases[].restoreFrom"

@@ -36,7 +36,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         return Err(FieldErrors(validator.0));
     };
     let given = spec.script.as_ref();
-    let Some(script) = given.map_or(Some(Script::Nothing), |it| script(&mut validator, it)) else {
+    let Some(script) = given.map_or(Some(Script::Nothing), |own| script(&mut validator, own))
+    else {
         return Err(FieldErrors(validator.0));
     };
     let desired = DesiredUpgrade {
@@ -51,8 +52,8 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
         transport: spec.transport,
         script,
-        script_time: seconds(given.and_then(|it| it.timeout_seconds), DEFAULT_SCRIPT_SECONDS),
-        pauses: given.and_then(|it| it.on_failure) == Some(OnFailure::Pause),
+        script_time: seconds(given.and_then(|own| own.timeout_seconds), DEFAULT_SCRIPT_SECONDS),
+        pauses: given.and_then(|script| script.on_failure) == Some(OnFailure::Pause),
         verify: verifications(&mut validator, "spec.verify", &spec.verify),
         rehearsal: spec.rehearsal,
         read_only: seconds(read_only.maximum_seconds, DEFAULT_READ_ONLY_SECONDS),
@@ -132,11 +133,10 @@ fn traffic(validator: &mut Validator, spec: &RollingUpgradeSpec) -> Option<Group
         "set it, or spec.traffic.database",
     );
     let endpoints = [&spec.production.endpoint, &spec.stage.endpoint];
-    let are_needed = service.is_some()
-        || *old_pods == Some(OldPods::Restart)
-        || endpoints.iter().any(|it| it.is_some());
+    let given = endpoints.into_iter().flatten().count();
+    let are_needed = service.is_some() || *old_pods == Some(OldPods::Restart) || given > 0;
     validator.require(
-        !are_needed || endpoints.iter().all(|it| it.is_some()),
+        !are_needed || given == endpoints.len(),
         "spec.production.endpoint",
         "and spec.stage.endpoint are needed together, and for spec.traffic.service or oldPods: Restart",
         "name the Service of each version",
@@ -222,10 +222,7 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
     }
 }
 
-fn variables(
-    validator: &mut Validator,
-    files: &spec::ScriptFiles,
-) -> std::collections::BTreeMap<String, String> {
+fn variables(validator: &mut Validator, files: &spec::ScriptFiles) -> BTreeMap<String, String> {
     let mut seen = BTreeSet::new();
     let read = files.variables.iter().map(|(name, value)| {
         let field = format!("spec.script.configMap.variables[{name:?}]");

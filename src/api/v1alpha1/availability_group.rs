@@ -394,7 +394,7 @@ pub struct StageOf {
 
 /// A database of the group.
 #[skip_serializing_none]
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Database {
     /// Name of the database: 1 to 128 characters.
@@ -414,6 +414,13 @@ pub struct Database {
     /// Secret with the password of the database master key, so that every replica can open it.
     /// Default: none.
     pub master_key_password_secret: Option<SecretKey>,
+}
+
+impl Database {
+    /// An entry that has only a name.
+    pub fn named(name: impl Into<String>) -> Self {
+        Self { name: name.into(), ..Self::default() }
+    }
 }
 
 /// An application login.
@@ -577,6 +584,13 @@ pub struct UpdateWindow {
 }
 
 impl AvailabilityGroup {
+    /// The databases that are in the availability group, but not in `spec.databases`.
+    pub fn unlisted_databases(&self) -> impl Iterator<Item = &String> {
+        let all = self.status.iter().flat_map(|status| &status.databases);
+        let unlisted = all.filter(|database| database.state.as_deref() == Some("Unlisted"));
+        unlisted.map(|database| &database.name)
+    }
+
     /// Whether its status says that it has databases, and that users are on it or on its leader.
     pub fn is_online(&self) -> bool {
         self.status.as_ref().is_some_and(|status| {

@@ -135,7 +135,7 @@ pub struct Drill {
 
 /// The backups from which the databases of a new group are made.
 #[skip_serializing_none]
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation =
     Rule::new("!(has(self.orCreate) && self.orCreate && has(self.pointInTime))")

@@ -169,11 +169,12 @@ pub struct Resources {
 
 /// Additional fields for the pods.
 #[skip_serializing_none]
+#[serde_with::apply(Vec => #[serde(default, skip_serializing_if = "Vec::is_empty")])]
+#[serde_with::apply(BTreeMap => #[serde(default, skip_serializing_if = "BTreeMap::is_empty")])]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct PodTemplate {
     /// Additional pod labels, such as `team: shop`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     #[x_kube(validation =
         Rule::new("self.all(key, !key.startsWith('quorate.dev/') && !(key in \
@@ -183,23 +184,19 @@ pub struct PodTemplate {
                   app.kubernetes.io/name, instance, managed-by and component; remove them"))]
     pub labels: BTreeMap<String, String>,
     /// Additional pod annotations.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     pub annotations: BTreeMap<String, String>,
     /// Labels that a node must have to run the pods, such as `disk: fast`. Unless you set them,
     /// `kubernetes.io/arch: amd64` and `kubernetes.io/os: linux` are added.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     pub node_selector: BTreeMap<String, String>,
     /// Pod tolerations, such as `{key: databases, operator: Exists}`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub tolerations: Vec<Toleration>,
     /// Pod affinity. Replaces the default, which prefers a different node for each replica.
     pub affinity: Option<Affinity>,
     /// Topology spread constraints. They replace the default, which prefers a different zone for
     /// each replica.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
     /// Pod priority class. Default: the cluster's default.
@@ -210,38 +207,31 @@ pub struct PodTemplate {
     #[schemars(range(min = 30))]
     pub termination_grace_period_seconds: Option<i32>,
     /// Secrets for pulling images, such as `{name: registry}`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub image_pull_secrets: Vec<LocalObjectReference>,
     /// If true, two replicas of the group never share a node. Default: false (best effort).
     pub require_spread: Option<bool>,
     /// Additional variables of the SQL Server container, such as `{name: TZ, value: Europe/Berlin}`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub env: Vec<PodField>,
     /// ConfigMaps and Secrets with variables of the SQL Server container. Quorate does not check
     /// their keys.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub env_from: Vec<PodField>,
     /// Additional volumes, as in a pod.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub volumes: Vec<PodField>,
     /// Where the SQL Server container mounts `volumes`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub volume_mounts: Vec<PodField>,
     /// Additional containers, as in a pod. A failing one causes no failover. With `restartPolicy:
     /// Always` it is a native sidecar, which starts before SQL Server and stops after it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub sidecars: Vec<PodField>,
     /// Service account of the pods. Its token is not mounted. Default: `default`.
     #[schemars(length(max = 253))]
     pub service_account_name: Option<String>,
     /// Additional entries for `/etc/hosts`, as in a pod.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub host_aliases: Vec<PodField>,
     /// ClusterFirst, or None with a `dnsConfig` that resolves cluster names. Default: ClusterFirst.

@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 
 /// The status of a group, written only when it changes.
 #[skip_serializing_none]
+#[serde_with::apply(Vec => #[serde(default, skip_serializing_if = "Vec::is_empty")])]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilityGroupStatus {
@@ -30,7 +31,6 @@ pub struct AvailabilityGroupStatus {
     /// Format version of this status and the group's objects.
     pub format: Option<Format>,
     /// Conditions, one for each type.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
     /// What clients get, why, and what to do.
@@ -52,22 +52,17 @@ pub struct AvailabilityGroupStatus {
     /// SQL Server version of the primary.
     pub version: Option<String>,
     /// Replicas by name.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub replicas: Vec<ReplicaStatus>,
     /// Databases that are in the spec or were ever in the group.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub databases: Vec<DatabaseStatus>,
     /// Seedings, recoveries, rollbacks, backups and copies that catch up, if they take long: the first
     /// twenty.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub progress: Vec<ProgressStatus>,
     /// Logins in the spec, and those removed from it that still exist.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logins: Vec<String>,
     /// The logins' connection Secrets, and those that have left the spec and are yet to be deleted.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connection_secrets: Vec<String>,
     /// For `sa` and each login, the resourceVersion of the Secret whose password is set on every
     /// replica.
@@ -93,7 +88,6 @@ pub struct AvailabilityGroupStatus {
     /// Computed and defaulted settings.
     pub effective: Option<Effective>,
     /// Problems that do not block the operator.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["reason".into()]))]
     pub warnings: Vec<Warning>,
     /// The rolling update in progress. Absent if all pods are up to date.

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 /// The status of a staged upgrade.
 #[skip_serializing_none]
+#[serde_with::apply(Vec => #[serde(default, skip_serializing_if = "Vec::is_empty")])]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct RollingUpgradeStatus {
@@ -17,7 +18,6 @@ pub struct RollingUpgradeStatus {
     /// yet.
     pub observed_generation: Option<i64>,
     /// Conditions, one for each type.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
     /// The current step.
@@ -33,7 +33,6 @@ pub struct RollingUpgradeStatus {
     /// The endpoint that users reach, or the group if the spec has no endpoints.
     pub online: Option<String>,
     /// Endpoints by name.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub endpoints: Vec<EndpointStatus>,
     /// Production's read-only period.
@@ -48,18 +47,14 @@ pub struct RollingUpgradeStatus {
     /// After the switch: the time in which new writes are in no backup. Only with `spec.backup`.
     pub without_backup: Option<WithoutBackup>,
     /// After the switch: who is still connected to the old group, up to 20 clients.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub old_clients: Vec<OldClient>,
     /// The databases that are copied to the stage.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub databases: Vec<CopyStatus>,
     /// Approvals, with their author and time.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["step".into()]))]
     pub approvals: Vec<ApprovalStatus>,
     /// This attempt's steps and their durations, in order.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepStatus>,
     /// Internal state from which the operator resumes. Do not edit.
     #[schemars(extend("type" = "object", "x-kubernetes-preserve-unknown-fields" = true, "x-kubernetes-map-type" = "atomic"))]

@@ -22,7 +22,7 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
     let namespace = object.namespace().unwrap_or_default();
     let status = object.status.clone().unwrap_or_default();
     let election = status.election.as_ref();
-    let follows = match election.and_then(|it| it.twin.as_ref()) {
+    let follows = match election.and_then(|election| election.twin.as_ref()) {
         Some(twin) => !twin.state.takes_writes(),
         None => object.spec.twin.is_some() && !status.databases.iter().any(|it| it.known),
     };
@@ -36,7 +36,7 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
         "does not lead its twin. To fix: import into the leader".into()
     } else if let Some(upgrade) = &status.upgrade {
         format!("is part of RollingUpgrade {}. To fix: import after it", upgrade.name)
-    } else if awaits_backups || election.is_some_and(|it| it.bootstrapping) {
+    } else if awaits_backups || election.is_some_and(|election| election.bootstrapping) {
         "is still being created or restored. To fix: wait until it is ready".into()
     } else {
         return ReplicaName::new(sql::pod(object, false)?).map_err(|error| error.to_string());
@@ -45,8 +45,8 @@ pub(super) fn primary(object: &AvailabilityGroup) -> Result<ReplicaName, String>
 }
 
 pub(super) fn edition(group: &Group, found: &ImportSites) -> Result<(), String> {
-    let has_one = found.values().any(|it| it.site.databases.values().any(|it| it.in_group));
-    if group.is_basic() && has_one {
+    let mut databases = found.values().flat_map(|there| there.site.databases.values());
+    if group.is_basic() && databases.any(|database| database.in_group) {
         return Err(format!(
             "{} has a database, and Standard edition allows only one. To fix: import into a new \
              group without databases",
@@ -58,20 +58,14 @@ pub(super) fn edition(group: &Group, found: &ImportSites) -> Result<(), String> 
 
 /// The databases of the spec, and one more.
 pub(super) fn with_database(object: &AvailabilityGroup, name: &str) -> Vec<Database> {
-    let new = Database {
-        name: name.into(),
-        management: None,
-        restore_from: None,
-        master_key_password_secret: None,
-    };
-    object.spec.databases.iter().cloned().chain([new]).collect()
+    object.spec.databases.iter().cloned().chain([Database::named(name)]).collect()
 }
 
 /// The replica that has a database of this name.
 pub(super) fn holder<'a>(found: &'a ImportSites, name: &str) -> Option<&'a ReplicaName> {
     let mut all = found.iter();
     let holder =
-        all.find(|(_, it)| it.site.databases.keys().any(|own| is_same(own.as_str(), name)));
+        all.find(|(_, there)| there.site.databases.keys().any(|own| is_same(own.as_str(), name)));
     holder.map(|(replica, _)| replica)
 }
 
@@ -110,7 +104,8 @@ pub(super) fn room(replica: &ReplicaName, free: u64, what: &str, bytes: u64) -> 
 }
 
 pub(super) fn version(found: &ImportSites, set: &BackupSet) -> Result<(), String> {
-    let Some((replica, older)) = found.iter().find(|(_, it)| it.site.major < set.major) else {
+    let Some((replica, older)) = found.iter().find(|(_, there)| there.site.major < set.major)
+    else {
         return Ok(());
     };
     Err(format!(
@@ -129,10 +124,10 @@ pub(super) fn files(
     log_bytes: u64,
 ) -> Result<(), String> {
     for (replica, there) in found {
-        room(replica, there.site.free, "the database", files.iter().map(|it| it.bytes).sum())?;
+        room(replica, there.site.free, "the database", files.iter().map(|file| file.bytes).sum())?;
         there.free_for_logs.map_or(Ok(()), |free| room(replica, free, "its log", log_bytes))?;
         let mut needed = files.iter().filter_map(|file| file.certificate.as_ref());
-        if let Some(thumbprint) = needed.find(|it| !there.certificates.contains(it)) {
+        if let Some(thumbprint) = needed.find(|wanted| !there.certificates.contains(wanted)) {
             return Err(format!(
                 "the database is encrypted by certificate {thumbprint}, which {replica} lacks. To \
                  fix: list its Secret in spec.encryption.certificates"

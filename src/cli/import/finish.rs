@@ -11,7 +11,7 @@ use crate::{
         change::{applied_by, change},
         conditions::condition,
         exit::print_progress,
-        screen::wrapped,
+        screen::as_paragraph,
     },
     decide::report::orphans::in_words,
     model::{
@@ -26,7 +26,8 @@ use tokio::time::{Instant, sleep};
 
 /// Whether the operator has seen the database in the group. It never creates such a one.
 pub(super) fn is_known(object: &AvailabilityGroup, name: &DatabaseName) -> bool {
-    object.status.iter().flat_map(|it| &it.databases).any(|it| it.known && it.name == name.as_str())
+    let mut databases = object.status.iter().flat_map(|status| &status.databases);
+    databases.any(|database| database.known && database.name == name.as_str())
 }
 
 /// Adds the database to the spec. Returns what the user has to commit instead, if anything.
@@ -58,7 +59,7 @@ async fn try_to_list(
     name: &DatabaseName,
 ) -> Result<String, String> {
     let object: AvailabilityGroup = session.find(group).await?;
-    if object.spec.databases.iter().any(|it| is_same(&it.name, name.as_str())) {
+    if object.spec.databases.iter().any(|listed| is_same(&listed.name, name.as_str())) {
         return Ok(String::new());
     }
     if !is_known(&object, name) {
@@ -69,10 +70,8 @@ async fn try_to_list(
         return change(session, &object, spec).await.map(|()| String::new());
     };
     let lines = to_yaml(&json!({ "spec": spec })).map_err(|error| error.to_string())?;
-    Ok(format!(
-        "{}\n{lines}",
-        wrapped("", &format!("{tool} applies {group} from Git, so commit this:"))
-    ))
+    let request = as_paragraph(&format!("{tool} applies {group} from Git, so commit this:"));
+    Ok(format!("{request}\n{lines}"))
 }
 
 pub(super) async fn wait_for_copies(
@@ -133,5 +132,5 @@ pub(super) async fn orphaned_users(replicas: &DataReplicas, name: &DatabaseName)
             Some("its users were not checked; look for UserWithoutLogin in the status".into())
         }
     };
-    sentence.map(|it| wrapped("", &format!("Warning: {it}."))).unwrap_or_default()
+    sentence.map(|text| as_paragraph(&format!("Warning: {text}."))).unwrap_or_default()
 }

@@ -16,7 +16,7 @@ mod upload;
 pub use arguments::ImportArguments;
 pub use pods::{KubectlExec, PodAccess};
 
-use super::{KubeSession, exit::print_progress, screen::wrapped, status::warn_of_silence};
+use super::{KubeSession, exit::print_progress, screen::as_paragraph, status::warn_of_silence};
 use crate::{api::AvailabilityGroup, model::DatabaseName, sql::statement::upload::add};
 pub(super) use replicas::DataReplicas;
 use replicas::ImportSites;
@@ -56,11 +56,8 @@ pub async fn import(
     ));
     let to_do = finish::list(&session, &replicas, &name).await?;
     finish::wait_for_copies(&session, &replicas, &name).await?;
-    Ok(wrapped(
-        "",
-        &format!("{name} is synchronized on every replica of {}. {origin}.", wanted.group),
-    ) + &finish::orphaned_users(&replicas, &name).await
-        + &to_do)
+    let done = format!("{name} is synchronized on every replica of {}. {origin}.", wanted.group);
+    Ok(as_paragraph(&done) + &finish::orphaned_users(&replicas, &name).await + &to_do)
 }
 
 /// The database that an earlier run with the same arguments has made.
@@ -71,7 +68,7 @@ async fn resume(
 ) -> Result<Option<DatabaseName>, String> {
     for (replica, there) in found {
         let Some(name) = &there.imported else { continue };
-        if there.site.databases.get(name).is_some_and(|it| it.in_group) {
+        if there.site.databases.get(name).is_some_and(|database| database.in_group) {
             return Ok(Some(name.clone()));
         }
         // The run ended between the last two statements.

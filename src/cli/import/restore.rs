@@ -1,4 +1,4 @@
-//! From the user's files to a database in the group, or to nothing at all.
+//! Restores the user's files as a database of the group, and cleans up if that fails.
 
 use super::{
     arguments::ImportArguments,
@@ -58,7 +58,7 @@ impl FileRestore<'_> {
                 "{replica} has a database {UNFINISHED} that no import made. To fix: rename it"
             ));
         }
-        let free = found.get(primary).map_or(0, |it| it.site.free);
+        let free = found.get(primary).map_or(0, |there| there.site.free);
         checks::room(primary, free, "the upload", self.files.bytes())?;
         let outcome = self.attempt(object).await;
         let clean = async {
@@ -93,7 +93,7 @@ impl FileRestore<'_> {
             let session = CheckedBackup { replicas, set, files };
             session.apply(statement).await.map_err(|error| explained(&set.title(), &error))?;
         }
-        // If this connection was lost, the files went with it.
+        // If this connection was lost, the pod has already removed the files.
         let _ = uploaded.remove().await;
         let recover = recover(&unfinished, wanted.keep_cdc, wanted.enable_broker);
         replicas.long(Some("recovering"), &recover).await.map_err(failed)?;

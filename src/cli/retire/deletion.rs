@@ -3,7 +3,7 @@
 use super::leftover::Leftover;
 use crate::{
     api::AvailabilityGroup,
-    cli::{KubeSession, change::applied_by, force::Accept, fresh::fresh, session::in_words},
+    cli::{KubeSession, change::applied_by, force::Accept, fresh::fresh, session::tolerating},
     decide::diagnose::list,
     model::status::OnlyCopies,
     resources::{ONLY_COPIES, PROTECTION},
@@ -62,7 +62,7 @@ pub(super) async fn delete(
     }
     for (done, leftover) in going.iter().enumerate() {
         remove(session, leftover, false).await.map_err(|why| {
-            match list(going.iter().take(done).map(|it| it.title())) {
+            match list(going.iter().take(done).map(|gone| gone.title())) {
                 Some(deleted) => {
                     format!(
                         "{why}. Deleted before that: {deleted}. Run this command again for the rest"
@@ -87,8 +87,8 @@ pub(super) fn loss(group: Option<&AvailabilityGroup>, leftovers: &[Leftover]) ->
         None => {
             let claims = leftovers.iter().filter(|it| it.resource.kind == "PersistentVolumeClaim");
             let note = |it: &Leftover| it.metadata.annotations.as_ref()?.get(ONLY_COPIES).cloned();
-            let going = claims.filter(|it| it.used_by.is_none());
-            going.map(|it| note(it).unwrap_or_else(|| unread.into())).collect()
+            let going = claims.filter(|claim| claim.used_by.is_none());
+            going.map(|claim| note(claim).unwrap_or_else(|| unread.into())).collect()
         }
     };
     let notes: Vec<_> = notes.into_iter().filter(|note| note != OnlyCopies::NOTHING).collect();
@@ -97,19 +97,19 @@ pub(super) fn loss(group: Option<&AvailabilityGroup>, leftovers: &[Leftover]) ->
 
 /// Why the objects may not be deleted with this command.
 fn obstacle(leftovers: &[Leftover]) -> Option<String> {
-    let in_git = leftovers.iter().filter(|it| applied_by(&it.metadata).is_some());
+    let in_git = leftovers.iter().filter(|left| applied_by(&left.metadata).is_some());
     if let Some(titles) = list(in_git.map(Leftover::title)) {
         return Some(format!(
             "Argo CD or Flux would apply {titles} again. Remove that from Git, then run this \
              command again for the rest"
         ));
     }
-    let is_protected = |it: &&Leftover| {
-        let label = it.metadata.labels.as_ref().and_then(|labels| labels.get(PROTECTION));
+    let is_protected = |left: &&Leftover| {
+        let label = left.metadata.labels.as_ref().and_then(|labels| labels.get(PROTECTION));
         // The admission policy protects these kinds only.
-        ["AvailabilityGroup", "PersistentVolumeClaim"].contains(&it.resource.kind.as_str())
+        ["AvailabilityGroup", "PersistentVolumeClaim"].contains(&left.resource.kind.as_str())
             && label.is_some_and(|value| value == "true")
-            && it.used_by.is_none()
+            && left.used_by.is_none()
     };
     let titles = list(leftovers.iter().filter(is_protected).map(Leftover::title))?;
     Some(format!(
@@ -133,9 +133,6 @@ async fn remove(session: &KubeSession, leftover: &Leftover, dry_run: bool) -> Re
     } else {
         Ok(())
     };
-    match answer {
-        // It has gone with its owner.
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-        answer => answer.map_err(|error| format!("{}: {}", leftover.title(), in_words(&error))),
-    }
+    // It may have been deleted with its owner.
+    tolerating(404, answer).map_err(|why| format!("{}: {why}", leftover.title()))
 }

@@ -9,8 +9,13 @@ mod deletion;
 mod leftover;
 
 use super::{
-    KubeSession, change::change, conditions::condition, force::Accept, names, screen::wrapped,
-    session::in_words,
+    KubeSession,
+    change::change,
+    conditions::condition,
+    force::Accept,
+    names,
+    screen::as_paragraph,
+    session::{in_words, tolerating},
 };
 use crate::{
     api::{
@@ -48,7 +53,7 @@ pub async fn retire(
              there is none, the status of {name} says how to go on"
         ));
     }
-    let groups = names::all::<AvailabilityGroup>(&session).await?;
+    let groups = session.list::<AvailabilityGroup>().await.map_err(in_words)?;
     let old = oldest_version(&online, &groups).ok_or_else(|| {
         format!(
             "{name} has no spec.stageOf, so no version is known that it has replaced. If an \
@@ -90,14 +95,14 @@ pub async fn retire(
     }
     if !deletes {
         let loss = deletion::loss(old_group, &leftovers);
-        out.extend(loss.map(|loss| wrapped("", &format!("Would be lost: {loss}."))));
+        out.extend(loss.map(|loss| as_paragraph(&format!("Would be lost: {loss}."))));
         let namespace = &session.namespace;
         let database = database_name(&online);
         let how = format!(
             "Deleting them ends the way back to {old}. To do that: kubectl quorate retire \
              {database} -n {namespace} --delete"
         );
-        out += &wrapped("", &how);
+        out += &as_paragraph(&how);
     }
     Ok(out + &about_backups(&online))
 }
@@ -108,7 +113,7 @@ async fn upgrades_unless_needed(
     online: &str,
     old: &str,
 ) -> Result<Vec<RollingUpgrade>, String> {
-    let mut upgrades = names::all::<RollingUpgrade>(session).await?;
+    let mut upgrades = session.list::<RollingUpgrade>().await.map_err(in_words)?;
     upgrades.retain(|upgrade| upgrade.spec.production.availability_group == old);
     match obstacle(&session.find(online).await?, session.get(old).await?.as_ref(), &upgrades) {
         Some(why) => Err(format!("{old} is still needed: {why}")),
@@ -126,12 +131,12 @@ pub async fn expire_backups(session: &KubeSession, name: &str) -> Result<(), Str
              deletes the backups of earlier versions, and {name} is none"
         ));
     }
-    change(session, &online, json!({ "stageOf": { "expireBackups": true } })).await.map(drop)
+    change(session, &online, json!({ "stageOf": { "expireBackups": true } })).await
 }
 
 /// The name that people know.
 fn database_name(online: &AvailabilityGroup) -> String {
-    let name = online.spec.stage_of.as_ref().and_then(|it| it.database.clone());
+    let name = online.spec.stage_of.as_ref().and_then(|stage| stage.database.clone());
     name.unwrap_or_else(|| online.name_any())
 }
 
@@ -150,7 +155,7 @@ fn about_backups(online: &AvailabilityGroup) -> String {
             online.namespace().unwrap_or_default()
         ),
     };
-    wrapped("", &text)
+    as_paragraph(&text)
 }
 
 fn predecessor(group: &AvailabilityGroup) -> Option<&str> {
@@ -162,9 +167,8 @@ fn oldest_version<'a>(
     groups: &'a [AvailabilityGroup],
 ) -> Option<&'a str> {
     let retired = |name: &str| {
-        groups
-            .iter()
-            .find(|it| it.name_any() == name && names::role(it) == Some(GroupRole::Retired))
+        let is_retired = |group| names::role(group) == Some(GroupRole::Retired);
+        groups.iter().find(|&group| group.name_any() == name && is_retired(group))
     };
     let mut chain = vec![predecessor(online)?];
     while let Some(earlier) = chain.last().and_then(|name| predecessor(retired(name)?))
@@ -217,7 +221,7 @@ fn obstacle(
             return Some(format!("RollingUpgrade {} is to go back to it", upgrade.name_any()));
         }
         let status = upgrade.status.as_ref();
-        match status.and_then(|it| find(&it.conditions, ConditionType::SafeToRetire)) {
+        match status.and_then(|status| find(&status.conditions, ConditionType::SafeToRetire)) {
             // Data of its own is looked for again, and a person may give it up.
             Some(safe) if is_true(safe) || safe.reason == ONLY_COPIES => None,
             Some(not_safe) => Some(not_safe.message.clone()),
@@ -236,8 +240,8 @@ async fn of_group<K: Kind>(session: &KubeSession, group: &str) -> Result<Vec<Lef
     let found = session.api::<K>().list_metadata(&ListParams::default().labels(&labels)).await;
     let leftover =
         |metadata| Leftover { resource: ApiResource::erase::<K>(&()), metadata, used_by: None };
-    let found = found.map_err(|error| in_words(&error))?.into_iter().map(|it| it.metadata);
-    Ok(found.filter(|it| it.deletion_timestamp.is_none()).map(leftover).collect())
+    let found = found.map_err(in_words)?.into_iter().map(|object| object.metadata);
+    Ok(found.filter(|metadata| metadata.deletion_timestamp.is_none()).map(leftover).collect())
 }
 
 /// The workloads and groups that are not the old version's, each with its spec as JSON.
@@ -260,19 +264,15 @@ async fn workloads<K: Kind + Serialize>(
     session: &KubeSession,
     old: &str,
 ) -> Result<Vec<(String, String)>, String> {
-    let all = match session.api::<K>().list(&ListParams::default()).await {
-        Ok(all) => all.items,
-        // The cluster does not have this kind.
-        Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
-        Err(error) => return Err(in_words(&error)),
+    // The cluster may not have this kind.
+    let all = tolerating(404, session.list::<K>().await)?;
+    let is_own = |object: &K| {
+        [GROUP, BACKUP].iter().any(|key| object.labels().get(*key).is_some_and(|name| name == old))
     };
-    let is_own = |it: &K| {
-        [GROUP, BACKUP].iter().any(|label| it.labels().get(*label).is_some_and(|name| name == old))
-    };
-    let others = all.iter().filter(|it| !is_own(it));
-    let with_spec = |it: &K| {
-        let spec = json!(it).get("spec").map(ToString::to_string).unwrap_or_default();
-        (format!("{} {}", K::kind(&()), it.name_any()), spec)
+    let others = all.iter().filter(|object| !is_own(object));
+    let with_spec = |object: &K| {
+        let spec = json!(object).get("spec").map(ToString::to_string).unwrap_or_default();
+        (format!("{} {}", K::kind(&()), object.name_any()), spec)
     };
     Ok(others.map(with_spec).collect())
 }

@@ -99,7 +99,7 @@ impl SelftestArguments {
         let image = self.image.clone().or(present.clone()).unwrap_or(DEFAULT_IMAGE.into());
         let first = self.from_image.clone().or(present).unwrap_or(image.clone());
         let pull = self.image_pull_secret.as_ref().map(|name| json!([{ "name": name }]));
-        let class = self.storage_class.as_ref().map(|it| json!({ "storageClassName": it }));
+        let class = self.storage_class.as_ref().map(|name| json!({ "storageClassName": name }));
         let pod = pull.map(|secrets| json!({ "imagePullSecrets": secrets }));
         let chosen = merged(like.as_ref().map_or(json!({}), copy_of), json!({ "image": first }));
         let chosen = for_every_mode(chosen, json!({ "storage": class, "pod": pod }));
@@ -110,10 +110,8 @@ impl SelftestArguments {
             (None, None) => TestEdition::default(),
         };
         let given = self.store.as_ref().zip(self.store_secret.as_ref()).map(|(place, secret)| {
-            serde_json::from_value::<Store>(merged(
-                place.store(secret),
-                json!({ "region": self.store_region }),
-            ))
+            let store = merged(place.store(secret), json!({ "region": self.store_region }));
+            serde_json::from_value::<Store>(store)
         });
         let given = given.transpose().map_err(|error| format!("--store: {error}"))?;
         let store = given.or_else(|| Some(like.as_ref()?.spec.backup.as_ref()?.store.clone()));

@@ -16,26 +16,26 @@ use std::{fs, path::Path};
 /// The newest lines of a log that are kept, so that the file can be attached to an issue.
 const MAX_LOG_LINES: usize = 1_000;
 
-/// Reads what goes when the groups are removed.
+/// Collects events, logs and objects, before they are deleted with the groups.
 pub async fn collect(test: &mut RunningTest<'_>) {
     let run = test.scratch.name.clone();
     let warnings = ListParams::default().fields("type=Warning");
     let events = test.session.api::<Event>().list(&warnings).await;
-    let is_ours = |it: &Event| it.involved_object.name.as_ref().is_some_and(|it| it.contains(&run));
+    let is_ours = |event: &Event| event.involved_object.name.iter().any(|name| name.contains(&run));
     let reasons = events.into_iter().flatten().filter(is_ours).filter_map(|event| event.reason);
     test.result.warnings.extend(reasons);
     let version = test.session.client.apiserver_version().await;
     // What follows the numbers may name a company's own build.
-    let numbers = |it: String| it.split(['-', '+']).next().map(String::from);
-    test.result.kubernetes = version.ok().and_then(|it| numbers(it.git_version));
+    let numbers = |text: String| text.split(['-', '+']).next().map(String::from);
+    test.result.kubernetes = version.ok().and_then(|info| numbers(info.git_version));
     let mut failed = test.result.steps.iter().filter_map(|step| step.group.as_ref());
     if !failed.any(|group| group.starts_with(&run)) {
         return;
     }
-    // A refusal names whom it refuses.
+    // A Forbidden error has the user's name, which has to be replaced, too.
     let reviews = Api::<SelfSubjectReview>::all(test.session.client.clone());
     let review = reviews.create(&PostParams::default(), &SelfSubjectReview::default()).await;
-    test.user = review.ok().and_then(|it| it.status?.user_info?.username).unwrap_or_default();
+    test.user = review.ok().and_then(|own| own.status?.user_info?.username).unwrap_or_default();
     for group in [Some(&test.group), test.troubled.as_ref()].into_iter().flatten() {
         let Ok(bundle) = Box::pin(report(test.session.clone(), group, &run)).await else {
             continue;

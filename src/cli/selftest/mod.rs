@@ -42,11 +42,13 @@ pub async fn run(
     let started = Timestamp::now();
     let name = format!("quorate-selftest-{}.json", started.strftime("%Y%m%dT%H%M%SZ"));
     let path = wanted.file.clone().unwrap_or(name.into());
-    [Some(&path), wanted.junit.as_ref()].into_iter().flatten().try_for_each(|it| writable(it))?;
+    writable(&path)?;
+    wanted.junit.as_deref().map_or(Ok(()), writable)?;
     let (mut scratch, next_image) = wanted.scratch(&session).await?;
     // Before 2022, SQL Server cannot reach S3.
     let first_image = scratch.chosen.get("image").and_then(|image| release(image.as_str()?));
-    scratch.store.take_if(|it| it.provider.is_s3() && first_image.is_some_and(|it| it.0 < 2022));
+    let is_before_2022 = first_image.is_some_and(|(year, _)| year < 2022);
+    scratch.store.take_if(|store| store.provider.is_s3() && is_before_2022);
     let quorate = env!("CARGO_PKG_VERSION").into();
     let mut test = RunningTest {
         group: scratch.name.clone(),
@@ -160,12 +162,10 @@ fn say_where_to_post(result: &SelftestResult, path: &Path) {
         say("This was Quorate's stand-in, so the result proves nothing about SQL Server.");
     }
     // The release workflow knows where the repository is.
-    say(option_env!("QUORATE_ISSUES")
-        .map_or(
-            "Please post it in Quorate's repository, as an issue \"Self-test result\".".into(),
-            |url| format!("Please post it: {url}/new?template=selftest.yml"),
-        )
-        .as_str());
+    match option_env!("QUORATE_ISSUES") {
+        Some(url) => say(&format!("Please post it: {url}/new?template=selftest.yml")),
+        None => say("Please post it in Quorate's repository, as an issue \"Self-test result\"."),
+    }
 }
 
 /// Returns at Ctrl-C, and on Unix also when the process is ended or its terminal is closed.

@@ -5,8 +5,11 @@
 
 use super::terminal::progress;
 use crate::{
-    api::{AvailabilityGroup, Backup, Failover, Kind, RollingUpgrade},
-    cli::{KubeSession, session::in_words},
+    api::{AvailabilityGroup, Backup, Failover, RollingUpgrade},
+    cli::{
+        KubeSession,
+        session::{in_words, tolerating},
+    },
     selftest::{
         pods::CLEANER,
         scratch::{PREFIX, RUN, Scratch},
@@ -21,10 +24,7 @@ use k8s_openapi::api::{
 };
 use kube::{
     Api, ResourceExt as _,
-    api::{
-        ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams,
-        PostParams,
-    },
+    api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, PostParams},
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -49,18 +49,13 @@ pub async fn create(
     manifest: Value,
     dry_run: bool,
 ) -> Result<Value, String> {
-    let object: DynamicObject = serde_json::from_value(manifest).map_err(|it| it.to_string())?;
+    let object: DynamicObject =
+        serde_json::from_value(manifest).map_err(|error| error.to_string())?;
     let kind = GroupVersionKind::try_from(&object.types.clone().unwrap_or_default());
     let kind = ApiResource::from_gvk(&kind.map_err(|error| error.to_string())?);
     let params = PostParams { dry_run, ..PostParams::default() };
     let created = api(session, &kind).create(&params, &object).await;
-    created.map(|it| json!(it)).map_err(|error| in_words(&error))
-}
-
-pub async fn patch<K: Kind>(session: &KubeSession, name: &str, patch: Value) -> Result<(), String> {
-    let patched =
-        session.api::<K>().patch(name, &PatchParams::default(), &Patch::Merge(patch)).await;
-    patched.map(drop).map_err(|error| in_words(&error))
+    created.map(|object| json!(object)).map_err(in_words)
 }
 
 /// Says that a run has begun, and until this process ends that it goes on.
@@ -72,7 +67,7 @@ pub async fn mark(session: &KubeSession, scratch: &Scratch) -> Result<(), String
         loop {
             sleep(HEARTBEAT_INTERVAL).await;
             let data = json!({ "data": { "alive": Timestamp::now() } });
-            let _ = patch::<ConfigMap>(&session, &name, data).await;
+            let _ = session.merge::<ConfigMap>(&name, data).await;
         }
     });
     Ok(())
@@ -93,7 +88,7 @@ pub async fn remove_earlier(session: &KubeSession) -> Result<(), String> {
             let run = map.labels().get(RUN).filter(|run| run.starts_with(PREFIX))?.clone();
             (map.name_any() == format!("{run}{MARKER}")).then_some((run, map.data))
         };
-        all.map(|all| Vec::from_iter(all.into_iter().filter_map(run))).map_err(|it| in_words(&it))
+        all.map(|all| Vec::from_iter(all.into_iter().filter_map(run))).map_err(in_words)
     };
     let before = markers().await?;
     if before.is_empty() {
@@ -136,7 +131,7 @@ async fn empty_folder(session: &KubeSession, cleaner: &str) -> Result<Result<(),
     if session.get::<Job>(cleaner).await?.is_none() {
         return Ok(Ok(()));
     }
-    patch::<Job>(session, cleaner, json!({ "spec": { "suspend": false } })).await?;
+    session.merge::<Job>(cleaner, json!({ "spec": { "suspend": false } })).await?;
     let began = Instant::now();
     while began.elapsed() < CLEANUP_TIMEOUT {
         sleep(Duration::from_secs(1)).await;
@@ -149,7 +144,7 @@ async fn empty_folder(session: &KubeSession, cleaner: &str) -> Result<Result<(),
         }
     }
     let of_job = ListParams::default().labels(&format!("job-name={cleaner}"));
-    let pods = session.api::<Pod>().list(&of_job).await.map_err(|error| in_words(&error))?;
+    let pods = session.api::<Pod>().list(&of_job).await.map_err(in_words)?;
     let said = pods
         .into_iter()
         .find_map(|pod| pod.status?.container_statuses?.pop()?.state?.terminated?.message);
@@ -212,13 +207,11 @@ async fn delete_once(
     let mut left = Vec::new();
     for kind in &kinds {
         let api = api(session, kind);
-        let found = api.list_metadata(&of_run).await.map_err(|error| in_words(&error))?;
+        let found = api.list_metadata(&of_run).await.map_err(in_words)?;
         let names = found.iter().map(|object| object.name_any());
         for name in names.filter(|name| name.contains(run) && wanted(name)) {
-            match api.delete(&name, &DeleteParams::background().grace_period(1)).await {
-                Err(kube::Error::Api(status)) if status.code == 404 => {}
-                answer => answer.map(drop).map_err(|error| in_words(&error))?,
-            }
+            let deleted = api.delete(&name, &DeleteParams::background().grace_period(1)).await;
+            tolerating(404, deleted.map(drop))?;
             left.push(format!("{} {name}", kind.kind));
         }
         if upgrades_first && kind.kind == "RollingUpgrade" && !left.is_empty() {

@@ -44,7 +44,7 @@ const RIGHTS: [[&str; 4]; 12] = [
 pub fn parsed(scratch: &Scratch) -> Result<Group, String> {
     let object: api::AvailabilityGroup =
         serde_json::from_value(scratch.group(&scratch.name, json!({})))
-            .map_err(|it| it.to_string())?;
+            .map_err(|error| error.to_string())?;
     api::parse(&object, &object.spec.image).map_err(|errors| errors.to_string())
 }
 
@@ -54,17 +54,12 @@ pub async fn checks(
     image: Option<&str>,
 ) -> Result<Vec<(ClusterCheck, CheckAnswer)>, String> {
     let rights = rights(session).await?;
-    if rights.0 == CheckLevel::Failed {
-        return Ok(vec![(ClusterCheck::Rights, rights)]);
-    }
+    let is_allowed = rights.0 != CheckLevel::Failed;
     let mut all = vec![(ClusterCheck::Rights, rights)];
-    if !is_installed(session).await {
-        let why = "Quorate is not installed; see docs/guides/clusters.md".into();
-        all.push((ClusterCheck::Manifest, (CheckLevel::Failed, why)));
+    if !is_allowed {
         return Ok(all);
     }
-    let accepted = create(session, scratch.group(&scratch.name, json!({})), true).await;
-    let group = match accepted.and_then(|_| parsed(scratch)) {
+    let group = match admitted(session, scratch).await {
         Ok(group) => group,
         Err(why) => {
             all.push((ClusterCheck::Manifest, (CheckLevel::Failed, why)));
@@ -75,7 +70,7 @@ pub async fn checks(
         kube::Error::Api(status) if status.code == 403 => {
             (CheckLevel::Unknown, "you may not read them".into())
         }
-        error => (CheckLevel::Unknown, in_words(&error)),
+        error => (CheckLevel::Unknown, in_words(error)),
     };
     let nodes = Api::<Node>::all(session.client.clone()).list(&ListParams::default()).await;
     let nodes = nodes.map_or_else(unknown, |nodes| checks::nodes(&group, &nodes.items));
@@ -102,10 +97,15 @@ pub async fn checks(
     Ok(all)
 }
 
-async fn is_installed(session: &KubeSession) -> bool {
+/// The group, if the API server and the operator would accept it.
+async fn admitted(session: &KubeSession, scratch: &Scratch) -> Result<Group, String> {
     let groups = session.api::<api::AvailabilityGroup>();
     let listed = groups.list_metadata(&ListParams::default().limit(1)).await;
-    !matches!(listed, Err(kube::Error::Api(status)) if status.code == 404)
+    if matches!(listed, Err(kube::Error::Api(status)) if status.code == 404) {
+        return Err("Quorate is not installed; see docs/guides/clusters.md".into());
+    }
+    create(session, scratch.group(&scratch.name, json!({})), true).await?;
+    parsed(scratch)
 }
 
 pub async fn key_of(session: &KubeSession, store: &Store) -> Result<StoreCredentials, String> {
@@ -126,24 +126,21 @@ async fn rights(session: &KubeSession) -> Result<CheckAnswer, String> {
         let review =
             serde_json::from_value(json!({ "spec": { "resourceAttributes": attributes } }));
         let review = review.map_err(|error| error.to_string())?;
-        let answer =
-            api.create(&PostParams::default(), &review).await.map_err(|it| in_words(&it))?;
+        let answer = api.create(&PostParams::default(), &review).await.map_err(in_words)?;
         if !answer.status.is_some_and(|status| status.allowed) {
             lacking
                 .push(format!("{verb} {resource}/{subresource}").trim_end_matches('/').to_owned());
         }
     }
-    Ok(match lacking.is_empty() {
-        true => (CheckLevel::Ok, format!("you may run the test in namespace {namespace}")),
-        false => (
-            CheckLevel::Failed,
-            format!(
-                "in namespace {namespace} you may not {}. To fix: ask for the role admin there, \
-                 and for Quorate's policies.yaml, which adds its kinds to that role",
-                lacking.join(", ")
-            ),
-        ),
-    })
+    if lacking.is_empty() {
+        return Ok((CheckLevel::Ok, format!("you may run the test in namespace {namespace}")));
+    }
+    let why = format!(
+        "in namespace {namespace} you may not {}. To fix: ask for the role admin there, and for \
+         Quorate's policies.yaml, which adds its kinds to that role",
+        lacking.join(", ")
+    );
+    Ok((CheckLevel::Failed, why))
 }
 
 /// Also returns the name of the class. Admission fills in the default one.

@@ -175,7 +175,7 @@ impl RunningTest<'_> {
 
     pub async fn change_spec(&self, spec: Value) -> Stepped {
         let patch = json!({ "spec": spec });
-        Ok(objects::patch::<AvailabilityGroup>(&self.session, &self.group, patch).await?)
+        Ok(self.session.merge::<AvailabilityGroup>(&self.group, patch).await?)
     }
 
     /// Adds an entry to `spec.databases`.
@@ -214,10 +214,8 @@ impl RunningTest<'_> {
         })
         .await?;
         self.wait_for_status(&self.group, |status| {
-            Ok(done_if(
-                status.primary.is_some() && status.primary != old,
-                "the primary has not moved",
-            ))
+            let has_moved = status.primary.is_some() && status.primary != old;
+            Ok(done_if(has_moved, "the primary has not moved"))
         })
         .await?;
         self.healthy().await
@@ -309,7 +307,7 @@ impl RunningTest<'_> {
         let command = PodCommand::Check(writer);
         self.wait(async || {
             let report: WriteReport = match self.order(&command).await? {
-                Ok(report) => serde_json::from_value(report).map_err(|it| it.to_string())?,
+                Ok(report) => serde_json::from_value(report).map_err(|error| error.to_string())?,
                 Err(why) => return Ok(ControlFlow::Continue(format!("the writer: {why}"))),
             };
             Ok(match is_enough(&report) || !report.contradictions.is_empty() {
@@ -324,14 +322,13 @@ impl RunningTest<'_> {
     /// step gets the outages since the last check.
     pub async fn check_ledger(&mut self) -> Stepped {
         let writes = |report: &WriteReport| {
-            report
-                .last_acknowledged
-                .is_some_and(|last| report.at.duration_since(last).as_millis() < 500)
+            let age = report.last_acknowledged.map(|last| report.at.duration_since(last));
+            age.is_some_and(|age| age.as_millis() < 500)
         };
         let report = self.compare(self.writer(DATABASE), writes).await?;
         let new = report.outages.iter().filter(|outage| outage.until > self.checked);
         let before = self.record.writes_stopped_seconds.unwrap_or(0.0);
-        self.record.writes_stopped_seconds = Some(new.fold(before, |sum, it| sum + it.seconds));
+        self.record.writes_stopped_seconds = Some(new.fold(before, |sum, gap| sum + gap.seconds));
         self.checked = report.at;
         self.result.commit_seconds = report.commit_seconds;
         self.judge(&report)

@@ -45,7 +45,10 @@ pub async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) 
         };
         let is_usable = match lack {
             Some(why) => {
-                let record = skipped(step, why);
+                let record = StepRecord {
+                    message: Some(why),
+                    ..StepRecord::new(step, StepVerdict::Skipped)
+                };
                 terminal::step(&record);
                 test.result.steps.push(record);
                 true
@@ -64,15 +67,11 @@ pub async fn take_steps(test: &mut RunningTest<'_>, wanted: &SelftestArguments) 
     }
 }
 
-fn skipped(step: TestStep, why: String) -> StepRecord {
-    StepRecord { message: Some(why), ..StepRecord::new(step, StepVerdict::Skipped) }
-}
-
 /// Takes a step, and adds its record to the result. Returns whether the group is still of use.
 async fn take(test: &mut RunningTest<'_>, wanted: &SelftestArguments, step: TestStep) -> bool {
     let began = Instant::now();
     let limit = wanted.timeout.saturating_mul(if step == TestStep::Update { 3 } else { 1 });
-    let limit = Some(limit).filter(|it| !it.is_zero()).unwrap_or(Duration::MAX);
+    let limit = Some(limit).filter(|limit| !limit.is_zero()).unwrap_or(Duration::MAX);
     test.deadline = began + limit.min(Duration::from_hours(24));
     test.record = StepRecord::new(step, StepVerdict::Passed);
     test.last_refusal.lock().take();
@@ -160,10 +159,8 @@ async fn can_go_on(test: &mut RunningTest<'_>, failed: &mut StepRecord) -> bool 
     let checked = test.check_ledger().await;
     failed.acknowledged_rows = test.record.acknowledged_rows;
     failed.missing_rows = test.record.missing_rows;
-    if let Err(StepEnd::Failed(
-        cause @ (FailureCause::RowsMissing | FailureCause::WrongRows),
-        why,
-    )) = &checked
+    if let Err(StepEnd::Failed(cause, why)) = &checked
+        && matches!(cause, FailureCause::RowsMissing | FailureCause::WrongRows)
     {
         failed.cause = Some(*cause);
         failed.message =

@@ -1,7 +1,7 @@
 //! What the self-test prints. A terminal that has gone must not keep it from cleaning up.
 
 use crate::{
-    cli::screen::wrapped,
+    cli::screen::{as_paragraph, wrapped},
     selftest::result::{SelftestResult, StepRecord, StepVerdict},
 };
 use std::{
@@ -15,7 +15,7 @@ pub fn progress(text: &str) {
 }
 
 pub fn say(text: &str) {
-    let _ = write!(io::stdout(), "{}", wrapped("", text));
+    let _ = write!(io::stdout(), "{}", as_paragraph(text));
 }
 
 pub fn line(verdict: impl Display, name: impl Display, text: &str) {

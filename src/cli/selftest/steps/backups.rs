@@ -55,13 +55,14 @@ pub async fn restore(test: &mut RunningTest<'_>) -> Stepped {
     test.wait_for_condition(&test.group, ConditionType::Recoverable).await?;
     sleep(Duration::from_secs(5)).await;
     test.check_ledger().await?;
-    let moment = Timestamp::from_second(test.checked.as_second()).map_err(|it| it.to_string())?;
+    let moment =
+        Timestamp::from_second(test.checked.as_second()).map_err(|error| error.to_string())?;
     progress(&format!("waiting for a log backup after {moment}"));
     sleep(Duration::from_secs(LOG_INTERVAL_SECONDS + 5)).await;
     let from = json!({ "database": DATABASE, "pointInTime": moment });
     test.list_database(json!({ "name": RESTORED, "restoreFrom": from })).await?;
     test.wait_for_status(&test.group, |status| {
-        let is_there = status.databases.iter().any(|it| it.name == RESTORED && it.known);
+        let is_there = status.databases.iter().any(|own| own.name == RESTORED && own.known);
         let why = holds(&status.conditions, ConditionType::Ready).continue_value();
         Ok(done_if(is_there, why.unwrap_or("the database is not restored yet".into())))
     })
@@ -136,9 +137,9 @@ async fn move_in(test: &mut RunningTest<'_>, store: &Store, target: &str) -> Ste
         let said = holds(&status.conditions, ConditionType::Imported).continue_value();
         let progress = status.databases.first().and_then(|database| database.import.as_ref());
         let data = status.replicas.iter().filter(|it| it.mode.as_deref() == Some("Synchronous"));
-        let follows = progress.is_some_and(|it| {
-            it.last_file.as_ref().is_some_and(|file| file.ends_with("log.trn"))
-                && it.replicas.len() == data.count()
+        let follows = progress.is_some_and(|import| {
+            import.last_file.as_ref().is_some_and(|file| file.ends_with("log.trn"))
+                && import.replicas.len() == data.count()
         });
         Ok(done_if(follows, said.unwrap_or_default()))
     })
@@ -153,14 +154,12 @@ async fn move_in(test: &mut RunningTest<'_>, store: &Store, target: &str) -> Ste
         ca_text: authority.data.and_then(|mut data| data.remove("ca.crt")),
         ..test.server(SOURCE)
     };
-    let closed =
-        test.compare(RowWriter { server: server.clone(), ..test.writer(SOURCE) }, |_| true);
-    let closed = closed.await?.last_acknowledged;
+    let writer = RowWriter { server: server.clone(), ..test.writer(SOURCE) };
+    let closed = test.compare(writer.clone(), |_| true).await?.last_acknowledged;
     let report = test
         .wait(async || {
             write(test, server.clone()).await?;
-            let writer = RowWriter { server: server.clone(), ..test.writer(SOURCE) };
-            let report = test.compare(writer, |_| true).await?;
+            let report = test.compare(writer.clone(), |_| true).await?;
             Ok(match report.last_acknowledged > closed {
                 true => ControlFlow::Break(report),
                 false => ControlFlow::Continue("the new group takes no writes".into()),

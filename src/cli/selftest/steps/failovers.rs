@@ -56,7 +56,7 @@ pub async fn crash(test: &mut RunningTest<'_>) -> Stepped {
         Some("PRIMARY") if is_other_primary => Some(false),
         _ => None,
     };
-    let assumption = is_resolving.map(|it| (Assumption::PrimaryRestartsResolving, it));
+    let assumption = is_resolving.map(|holds| (Assumption::PrimaryRestartsResolving, holds));
     test.result.assumptions.extend(assumption);
     outcome?;
     let role = first_role.map_or("in an unknown role".into(), |role| format!("as {role}"));
@@ -112,7 +112,7 @@ pub async fn restart(test: &mut RunningTest<'_>) -> Stepped {
     }
     for name in old.keys() {
         let deleted = test.session.api::<Pod>().delete(name, &DeleteParams::default()).await;
-        deleted.map_err(|error| in_words(&error))?;
+        deleted.map_err(in_words)?;
     }
     for (name, uid) in &old {
         test.wait(async || {

@@ -70,16 +70,14 @@ pub async fn login_and_job(test: &mut RunningTest<'_>) -> Stepped {
 
 pub async fn routing(test: &mut RunningTest<'_>) -> Stepped {
     test.change_spec(json!({ "readOnlyRouting": {} })).await?;
-    let unrouted = test
-        .wait_for_status(&test.group, |status| {
-            Ok(match find(&status.conditions, ConditionType::ReadOnlyRouting) {
-                Some(it) if it.reason == Reason::NotRouted.as_str() => ControlFlow::Break(true),
-                _ => {
-                    holds(&status.conditions, ConditionType::ReadOnlyRouting).map_break(|()| false)
-                }
-            })
+    let is_unrouted = |status: &AvailabilityGroupStatus| {
+        let kind = ConditionType::ReadOnlyRouting;
+        Ok(match find(&status.conditions, kind) {
+            Some(found) if found.reason == Reason::NotRouted.as_str() => ControlFlow::Break(true),
+            _ => holds(&status.conditions, kind).map_break(|()| false),
         })
-        .await?;
+    };
+    let unrouted = test.wait_for_status(&test.group, is_unrouted).await?;
     test.result.assumptions.insert(Assumption::ListenerRoutes, !unrouted);
     // The listener must not disturb a failover, whether it routes or not.
     test.switch_over(None).await?;

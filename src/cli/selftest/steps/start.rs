@@ -31,7 +31,9 @@ pub async fn bring_up(test: &mut RunningTest<'_>) -> Stepped {
         .wait(async || match test.session.get::<StatefulSet>(&scratch.name).await? {
             Some(set) => Ok(ControlFlow::Break(json!(set.spec.unwrap_or_default().template))),
             None => {
-                let waits = |status: &_| Ok(ControlFlow::Break(ready(status)));
+                let waits = |status: &AvailabilityGroupStatus| {
+                    Ok(ControlFlow::Break(holds(&status.conditions, ConditionType::Ready)))
+                };
                 let why = test.wait_for_status(&scratch.name, waits).await?;
                 Ok(ControlFlow::Continue(why.continue_value().unwrap_or_default()))
             }
@@ -68,10 +70,6 @@ pub async fn bring_up(test: &mut RunningTest<'_>) -> Stepped {
     Ok(())
 }
 
-fn ready(status: &AvailabilityGroupStatus) -> ControlFlow<(), String> {
-    holds(&status.conditions, ConditionType::Ready)
-}
-
 /// Notes what the first replica runs. It needs no group, so it also works after a failed bring-up.
 pub async fn identify(test: &mut RunningTest<'_>) -> Stepped {
     let group = &test.group;
@@ -79,11 +77,11 @@ pub async fn identify(test: &mut RunningTest<'_>) -> Stepped {
     let status = pod.status.unwrap_or_default();
     let digest = |id: &str| Some(id.get(id.find("sha256:")?..)?.to_owned());
     let prepare = status.init_container_statuses.iter().flatten().find(|it| it.name == "prepare");
-    test.result.quorate_digest = prepare.and_then(|it| digest(&it.image_id));
-    let server = status.container_statuses.iter().flatten().find(|it| it.name == CONTAINER);
-    test.result.image_digest = server.and_then(|it| digest(&it.image_id));
+    test.result.quorate_digest = prepare.and_then(|init| digest(&init.image_id));
+    let server = status.container_statuses.iter().flatten().find(|own| own.name == CONTAINER);
+    test.result.image_digest = server.and_then(|own| digest(&own.image_id));
     let containers = pod.spec.unwrap_or_default().containers;
-    let image = containers.into_iter().find(|it| it.name == CONTAINER).and_then(|it| it.image);
+    let image = containers.into_iter().find(|own| own.name == CONTAINER).and_then(|own| own.image);
     test.result.image = image.filter(|image| image.starts_with("mcr.microsoft.com/"));
     let server = test.replica(&format!("{group}-0"));
     let banner = test.try_sql(server, "SELECT @@VERSION").await?.map_err(refused)?;
@@ -92,8 +90,8 @@ pub async fn identify(test: &mut RunningTest<'_>) -> Stepped {
     test.result.version = words.find(|word| version::parts(word).is_some()).map(Into::into);
     let (level, message) =
         checks::build(&parsed(&test.scratch)?, banner.lines().next().unwrap_or_default());
-    let is_news = |it: &&mut (ClusterCheck, CheckLevel)| {
-        *it == &(ClusterCheck::Build, CheckLevel::Unknown) && level != CheckLevel::Unknown
+    let is_news = |check: &&mut (ClusterCheck, CheckLevel)| {
+        *check == &(ClusterCheck::Build, CheckLevel::Unknown) && level != CheckLevel::Unknown
     };
     if let Some(check) =
         test.result.checks.iter_mut().find(is_news).filter(|_| test.next_image.is_none())
@@ -113,7 +111,7 @@ pub async fn update(test: &mut RunningTest<'_>) -> Stepped {
         // Once a pod has the new image, its own answer tells the version.
         let to = status.update.as_ref().and_then(|update| update.to.as_ref());
         knew_version |= to.is_some() && status.replicas.iter().all(|it| it.version.as_ref() != to);
-        let stops = [Reason::ImageUnusable, Reason::UpdateStopped].map(|it| it.as_str());
+        let stops = [Reason::ImageUnusable, Reason::UpdateStopped].map(|stop| stop.as_str());
         match find(&status.conditions, ConditionType::Updated) {
             Some(it) if stops.contains(&it.reason.as_str()) => Err(refused(&it.message)),
             _ => Ok(holds(&status.conditions, ConditionType::Updated)),

@@ -82,7 +82,7 @@ pub async fn succeeds(test: &mut RunningTest<'_>) -> Stepped {
     // A fresh group has had no first attempt.
     let is_retry = test.session.get::<RollingUpgrade>(&name).await?.is_some();
     if is_retry {
-        objects::patch::<RollingUpgrade>(&test.session, &name, json!({ "spec": spec })).await?;
+        test.session.merge::<RollingUpgrade>(&name, json!({ "spec": spec })).await?;
     } else {
         create(test, &OVER_LINK, spec).await?;
     }
@@ -104,7 +104,7 @@ pub async fn by_log_backups(test: &mut RunningTest<'_>) -> Stepped {
     // The group that the last upgrade has retired makes room.
     if test.group != test.scratch.name {
         let asleep = json!({ "spec": { "hibernate": true } });
-        objects::patch::<AvailabilityGroup>(&test.session, &test.scratch.name, asleep).await?;
+        test.session.merge::<AvailabilityGroup>(&test.scratch.name, asleep).await?;
     }
     let script = json!({ "configMap": { "files": ["right.sql"] } });
     create(test, &BY_BACKUPS, json!({ "transport": "LogBackups", "script": script })).await?;
@@ -148,23 +148,15 @@ async fn ended(
         let is_current = status.observed_generation == upgrade.metadata.generation
             && status.attempt.map(i64::from) >= Some(attempt);
         let end = find(&status.conditions, ConditionType::Succeeded)
-            .filter(|it| is_current && it.status != "Unknown");
-        let why = holds(&status.conditions, ConditionType::Ready).continue_value();
-        Ok(match end {
-            Some(end) => {
-                {
-                    // The condition only says RolledBack. The result begins with the reason for that.
-                    let result = status.steps.iter().rev().find_map(|step| step.result.as_deref());
-                    let reason = result.and_then(|it| it.split(':').next()).unwrap_or(&end.reason);
-                    ControlFlow::Break((
-                        is_true(end),
-                        reason.into(),
-                        result.unwrap_or(&end.message).into(),
-                    ))
-                }
-            }
-            None => ControlFlow::Continue(why.unwrap_or_default()),
-        })
+            .filter(|end| is_current && end.status != "Unknown");
+        let Some(end) = end else {
+            let why = holds(&status.conditions, ConditionType::Ready).continue_value();
+            return Ok(ControlFlow::Continue(why.unwrap_or_default()));
+        };
+        // The condition only says RolledBack. The result begins with the reason for that.
+        let result = status.steps.iter().rev().find_map(|step| step.result.as_deref());
+        let reason = result.and_then(|result| result.split(':').next()).unwrap_or(&end.reason);
+        Ok(ControlFlow::Break((is_true(end), reason.into(), result.unwrap_or(&end.message).into())))
     })
     .await
 }
