@@ -4988,15 +4988,18 @@ spec:
                 type: object
               upgradesFrom:
                 description: |-
-                  Deprecated: use `spec.twin`. Other namespaces whose `RollingUpgrade`s may name this group in
-                  `spec.geo`, such as `shop`. Name only those that you trust fully: they put databases and
-                  logins on its instances. Default: none.
+                  No longer supported, and cannot be set. In a stored group, it keeps port 5022 open for these
+                  namespaces.
                 items:
                   maxLength: 63
                   minLength: 1
                   type: string
                 maxItems: 20
                 type: array
+                x-kubernetes-validations:
+                - message: spec.upgradesFrom is no longer supported; use spec.twin instead
+                  optionalOldSelf: true
+                  rule: oldSelf.hasValue()
             required:
             - acceptEula
             - image
@@ -5407,6 +5410,15 @@ spec:
                     items:
                       type: string
                     type: array
+                  otherCauses:
+                    additionalProperties:
+                      items:
+                        type: string
+                      type: array
+                    description: |-
+                      The causes of the other conditions whose messages have a remedy, by the type of the
+                      condition. Those remedies can wait until `remedy` is done.
+                    type: object
                   outage:
                     description: Whether clients should be able to write, and are not known to be.
                     type: boolean
@@ -5425,6 +5437,11 @@ spec:
                     required:
                     - action
                     type: object
+                  subjects:
+                    description: The replicas that the causes are about.
+                    items:
+                      type: string
+                    type: array
                 type: object
               effective:
                 description: Computed and defaulted settings.
@@ -6582,11 +6599,19 @@ spec:
                 items:
                   description: A problem that does not block the operator.
                   properties:
+                    causes:
+                      description: "The causes in the message, without their remedies. Absent: the message is one cause."
+                      items:
+                        type: string
+                      type: array
                     message:
                       description: Human-readable details.
                       type: string
                     reason:
                       description: Machine-readable reason.
+                      type: string
+                    remedy:
+                      description: What to do about the first cause that has a remedy.
                       type: string
                   required:
                   - message

@@ -122,70 +122,15 @@ spec:
                   it lets the next attempt drop client commits on the stage. Default: false.
                 type: boolean
               geo:
-                description: |-
-                  Deprecated: give both groups a `spec.twin`, and apply a `RollingUpgrade` of the same name in
-                  the twins' cluster. Disaster recovery (DR) copies of production and stage in another region
-                  of this cluster. Default: none.
-                properties:
-                  production:
-                    description: The DR copy of production.
-                    properties:
-                      availabilityGroup:
-                        description: The `AvailabilityGroup` of this copy.
-                        maxLength: 40
-                        minLength: 1
-                        type: string
-                      endpoint:
-                        description: The Service of this copy's application.
-                        maxLength: 63
-                        minLength: 1
-                        type: string
-                      namespace:
-                        description: |-
-                          Namespace of the group and the Service. A group in another namespace must list the upgrade's
-                          namespace in `spec.upgradesFrom`. Default: the upgrade's namespace.
-                        maxLength: 63
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                        type: string
-                    required:
-                    - availabilityGroup
-                    - endpoint
-                    type: object
-                  requireDrBeforeSwitch:
-                    description: |-
-                      If true, the switch waits until both DR copies have every production commit, and the stage's
-                      copy has the script's changes. Default: true.
-                    type: boolean
-                  stage:
-                    description: The DR copy of the stage, which protects the new version after the switch.
-                    properties:
-                      availabilityGroup:
-                        description: The `AvailabilityGroup` of this copy.
-                        maxLength: 40
-                        minLength: 1
-                        type: string
-                      endpoint:
-                        description: The Service of this copy's application.
-                        maxLength: 63
-                        minLength: 1
-                        type: string
-                      namespace:
-                        description: |-
-                          Namespace of the group and the Service. A group in another namespace must list the upgrade's
-                          namespace in `spec.upgradesFrom`. Default: the upgrade's namespace.
-                        maxLength: 63
-                        minLength: 1
-                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                        type: string
-                    required:
-                    - availabilityGroup
-                    - endpoint
-                    type: object
-                required:
-                - production
-                - stage
+                description: >-
+                  No longer supported, and cannot be set. A stored upgrade that has it does not
+                  switch users.
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: spec.geo is no longer supported; give both groups a spec.twin instead
+                  optionalOldSelf: true
+                  rule: oldSelf.hasValue()
               production:
                 description: |-
                   The current version. If its group has a twin, the stage needs one too, and the twins'
@@ -471,19 +416,14 @@ spec:
               message: "spec.script must have exactly one of configMap and job: files that Quorate runs, or a Job of your own"
               rule: "!has(self.script) || has(self.script.configMap) != has(self.script.job)"
             - message: >-
-                spec.production, spec.stage, the names in spec.traffic and the copies in
-                spec.geo cannot be changed; create a new RollingUpgrade
+                spec.production, spec.stage and the names in spec.traffic cannot be changed;
+                create a new RollingUpgrade
               rule: >-
                 self.production == oldSelf.production && self.stage == oldSelf.stage &&
                 has(self.traffic.service) == has(oldSelf.traffic.service) && (!has(self.traffic.service)
                 || self.traffic.service == oldSelf.traffic.service) &&
                 has(self.traffic.database) == has(oldSelf.traffic.database) && (!has(self.traffic.database) ||
-                self.traffic.database == oldSelf.traffic.database) && (!has(oldSelf.geo) || has(self.geo) &&
-                self.geo.production == oldSelf.geo.production && self.geo.stage ==
-                oldSelf.geo.stage)
-            - fieldPath: .geo
-              message: "spec.geo must name two more groups, with names that are unique across namespaces: a distributed availability group identifies its members by name"
-              rule: "!has(self.geo) || [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].all(one, [self.production.availabilityGroup, self.stage.availabilityGroup, self.geo.production.availabilityGroup, self.geo.stage.availabilityGroup].exists_one(other, other == one))"
+                self.traffic.database == oldSelf.traffic.database)
           status:
             default:
               observedGeneration: -1
@@ -613,15 +553,13 @@ spec:
                   description: The state of one endpoint.
                   properties:
                     name:
-                      description: Service name, or `namespace/name` if in another namespace.
+                      description: Service name.
                       type: string
                     ready:
                       description: "Ready pods out of all pods: `2/2`."
                       type: string
                     traffic:
-                      description: |-
-                        Online (receives user traffic), Standby (with `spec.geo`, for use if this region is lost) or
-                        Offline.
+                      description: Online (receives user traffic) or Offline.
                       type: string
                   required:
                   - name

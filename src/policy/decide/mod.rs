@@ -31,6 +31,7 @@ pub mod proof;
 pub mod reason;
 mod record_restore;
 pub mod report;
+mod restored_step;
 mod reverted;
 pub mod role;
 pub mod rollout;

@@ -167,7 +167,8 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
             if replica == primary {
                 return true;
             }
-            let refused = failure(replica).filter(|failure| OnRefusal::Seed.is_refused(failure));
+            let refused = failure(replica)
+                .filter(|failure| OnRefusal::Seed.is_refused(failure.number, failure.lasting));
             if let Some(failure) = refused.filter(|_| is_added(view, name)) {
                 let message = format!(
                     "SQL Server refused to join the restored copy of {name} on {replica} ({}); \

@@ -5,7 +5,7 @@
 
 use super::Mark;
 use crate::{
-    decide::{proof::Proof, step::RestoredStep},
+    decide::{proof::Proof, restored_step::RestoredStep},
     model::{
         DatabaseName, GroupName, Lsn, Mode, ReplicaName, group::ENDPOINT_PORT,
         managed::ObjectChange,

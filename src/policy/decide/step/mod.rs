@@ -1,11 +1,10 @@
 //! The steps that a plan consists of.
 
 mod lane;
-mod restored;
 mod title;
 pub mod twin;
 
-pub use restored::{CANNOT_JOIN, NEEDS_BACKUP, OnRefusal, RestoredStep};
+pub use super::restored_step::{CANNOT_JOIN, NEEDS_BACKUP, OnRefusal, RestoredStep};
 
 use super::{
     Election, Reason,

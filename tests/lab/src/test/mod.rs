@@ -91,7 +91,11 @@ fn named(run: &Run<'_>, names: &[String]) -> Result<()> {
     if run.has_tests(&programs, &format!("({filter}) & {}", tiers::NEED_PROGRAMS))? {
         run.install_tools()?;
     }
-    let mut options = vec!["--filterset", &filter, "--run-ignored=all"];
+    let mut options = vec!["--filterset", &filter];
+    // The longest searches and stories run only by their names.
+    options.extend(
+        (!names.iter().any(|name| targets::is_program(name))).then_some("--run-ignored=all"),
+    );
     options.extend(writes.then_some("--ignore-default-filter"));
     run.tests(&programs, "named", &options)?;
     if writes { tree::copy_back(began, run.progress) } else { Ok(()) }

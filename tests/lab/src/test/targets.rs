@@ -23,26 +23,33 @@ const TARGETS: [(&str, &[&str]); 11] = [
 /// The filter of nextest, and Cargo's options, for these words. A word that is the name of a test
 /// program, such as `decide`, stands for all of its tests.
 pub(super) fn of(tree: &Path, words: &[String]) -> Result<(String, Vec<&'static str>)> {
-    let is_program = |word: &str, option: &str| option.strip_prefix("--test=") == Some(word);
-    let names_program = |word: &str| TARGETS.iter().any(|(option, _)| is_program(word, option));
     let mut options = Vec::new();
     for (option, sources) in TARGETS {
         let mut declared = String::new();
         sources.iter().try_for_each(|source| declarations(&tree.join(source), &mut declared))?;
-        let has = |word: &String| match names_program(word) {
-            true => is_program(word, option),
-            false => word.split("::").all(|part| declared.contains(part)),
+        let has = |word: &String| match is_program(word) {
+            true => option.strip_prefix("--test=") == Some(word),
+            false => {
+                let is_module =
+                    |name| [";", " {"].iter().any(|end| declared.contains(&format!("{name}{end}")));
+                let mut parts = word.rsplit("::");
+                parts.next().is_some_and(|last| declared.contains(last)) && parts.all(is_module)
+            }
         };
         options.extend(words.iter().any(has).then_some(option));
     }
     if options.is_empty() {
         return Err(Error::refused(format!("no test has {} in its name", words.join(" or "))));
     }
-    let filter = |word: &String| match names_program(word) {
+    let filter = |word: &String| match is_program(word) {
         true => format!("binary(={word})"),
         false => format!("test(~{word})"),
     };
     Ok((Vec::from_iter(words.iter().map(filter)).join(" | "), options))
+}
+
+pub(super) fn is_program(word: &str) -> bool {
+    TARGETS.iter().any(|(option, _)| option.strip_prefix("--test=") == Some(word))
 }
 
 /// Adds the lines that may declare a module or a test, also by a macro.

@@ -98,7 +98,8 @@ fn on(
 
 fn refusal(observation: &UpgradeObservation) -> Option<String> {
     let is_refused = |failing: &&Failing| {
-        matches!(failing.work, Some(Work::JoinRestored(_))) && OnRefusal::Fail.is_refused(failing)
+        matches!(failing.work, Some(Work::JoinRestored(_)))
+            && OnRefusal::Fail.is_refused(failing.number, failing.lasting)
     };
     let failing = observation.transfer.as_ref()?.failing.iter().find(is_refused)?;
     Some(format!("{} fails on {}: {}", failing.step, failing.of, failing.short()))

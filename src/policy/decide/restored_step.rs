@@ -1,10 +1,7 @@
 //! The steps that turn restored copies into the databases of a group: the primary recovers its copy
 //! and adds it, and the secondaries join theirs. Restores, imports and stages all use them.
 
-use crate::{
-    decide::{observation::Failing, proof::Proof},
-    model::DatabaseName,
-};
+use crate::{decide::proof::Proof, model::DatabaseName};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -59,15 +56,12 @@ pub enum OnRefusal {
 }
 
 impl OnRefusal {
-    pub fn is_refused(self, failing: &Failing) -> bool {
-        let is = |numbers: &[i32]| failing.number.is_some_and(|number| numbers.contains(&number));
+    /// Whether a step counts as refused that has failed for this long, lately with this error.
+    pub fn is_refused(self, error: Option<i32>, lasting: Duration) -> bool {
+        let is = |numbers: &[i32]| error.is_some_and(|number| numbers.contains(&number));
         let is_lasting = match self {
-            Self::Seed => {
-                failing.number.is_some()
-                    && !is(&NOT_YET)
-                    && failing.lasting >= Duration::from_mins(2)
-            }
-            Self::Fail => is(&[NEEDS_BACKUP]) || failing.lasting >= Duration::from_secs(30),
+            Self::Seed => error.is_some() && !is(&NOT_YET) && lasting >= Duration::from_mins(2),
+            Self::Fail => is(&[NEEDS_BACKUP]) || lasting >= Duration::from_secs(30),
         };
         is(&CANNOT_JOIN) || is_lasting
     }
