@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | `setup.rs`, `collation.rs` | Provision, RotateCertificate, SetPassword(s), ImportPartner | `quorate_admin` |
 //! | `clone.rs` | LeaveOriginal, RecoverCopy, DropClonedCopy | `quorate_admin` |
-//! | `restored.rs` | Cutover, and Restored of upgrades | `quorate_admin` |
+//! | `distributed/restored.rs` | Cutover | `quorate_admin` |
 //! | `migration.rs` | Migrate | `quorate_admin` |
 //! | `group.rs` | CreateGroup, CreateGroupFor, the GRANT after JOIN | `quorate_admin` |
 //! | `group.rs` | Join, AddReplica, RemoveReplica, SetMode, SetConnections, SetSessionTimeout, SetSeeding, SetCommitQuorum | `quorate_act` |
@@ -50,7 +50,6 @@ pub mod name;
 mod old_copy;
 mod operator_logins;
 pub mod owner;
-mod restored;
 pub mod restored_copy;
 pub(super) mod role;
 pub(super) mod session;
@@ -66,6 +65,7 @@ pub(super) use fence::end_late_sessions;
 pub use group::grant_control;
 
 use crate::decide::Step;
+use distributed::restored;
 
 /// The batches of a step, in order. If one fails, the others are not sent.
 pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuildable> {

@@ -237,8 +237,8 @@ pub(crate) fn run(cli: Cli) -> Result<i32> {
             locked("demo").and_then(|_lock| show(&layout, story, progress))?
         }
         Command::Test(choice) => {
-            let _lock = choice.needs_cluster().then(|| locked("test")).transpose()?;
-            return test::run(&layout, &choice, progress);
+            let lock = choice.needs_cluster().then(|| locked("test")).transpose()?;
+            return test::run(&layout, &choice, lock, progress);
         }
         Command::Seeds(options) => return test::seeds::run(&layout, &options, progress),
         Command::Tiers => test::tiers::choose(progress)?,

@@ -8,7 +8,7 @@
 //! | `link.rs` | Resume, JoinCopy | `quorate_admin` | no other login can be a user of a database that cannot be opened |
 //! | `discard.rs` | Discard, DropCopy | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
-//! | `../restored.rs` | Restored | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
+//! | `restored.rs` | Restored | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | logins, users |
 //! | `../managed/` | Managed | `quorate_admin` | password hashes, permissions, jobs |
@@ -25,20 +25,17 @@ pub mod link;
 mod login;
 mod mark;
 mod partner;
+pub(super) mod restored;
 
 pub use context::LinkSecrets;
 
-use super::{
-    Batch, RunAs, Unbuildable, managed,
-    restored::{self, CopyOwner},
-    role::locked,
-    session,
-};
+use super::{Batch, RunAs, Unbuildable, managed, role::locked, session};
 use crate::{
     decide::{distributed::LinkStep, step::RestoredStep},
     model::GroupName,
 };
 use link::{leads, only_where_it_follows, only_where_it_leads};
+use restored::CopyOwner;
 
 /// The batches of a step, in order. If one fails, the others are not sent.
 /// `guard` is a further condition, or empty. Only the steps that twins send as a `Change` check it.

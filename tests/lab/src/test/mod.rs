@@ -25,6 +25,7 @@ use std::{env, fs};
 use crate::drivers::Driver;
 use crate::error::Result;
 use crate::layout::{Layout, Region};
+use crate::lock::Lock;
 use crate::progress::Progress;
 use crate::release::Release;
 use crate::{cargo, cluster, images, lint, parallel, product, store, tree};
@@ -59,13 +60,18 @@ impl Choice {
     }
 }
 
-/// Runs tests. Returns the exit code.
-pub(crate) fn run(layout: &Layout, choice: &Choice, progress: Progress) -> Result<i32> {
+/// Runs tests. Returns the exit code. `lab` is the lock of the cluster, if the choice needs one.
+pub(crate) fn run(
+    layout: &Layout,
+    choice: &Choice,
+    mut lab: Option<Lock>,
+    progress: Progress,
+) -> Result<i32> {
     Run::reported(layout, progress, |run| match *choice {
         Choice { only: Some(part), .. } => long::only(run, part),
-        Choice { cluster: true, .. } => with_clusters(run, Tier::Cluster),
+        Choice { cluster: true, .. } => with_clusters(run, Tier::Cluster, lab.take()),
         Choice { long: true, .. } => long::all(run, &prepare(run)?),
-        Choice { all: true, .. } => with_clusters(run, Tier::All),
+        Choice { all: true, .. } => with_clusters(run, Tier::All, lab.take()),
         _ if choice.names.is_empty() => quick(run),
         _ => named(run, &choice.names),
     })
@@ -136,10 +142,11 @@ fn prepare_for(run: &Run<'_>, tier: Tier) -> Result<Vec<PathBuf>> {
     Ok(images)
 }
 
-fn with_clusters(run: &Run<'_>, tier: Tier) -> Result<()> {
+fn with_clusters(run: &Run<'_>, tier: Tier, lab: Option<Lock>) -> Result<()> {
     let images = prepare_for(run, tier)?;
     let on_time = || {
         on_two_clusters(run, &images, tier)?;
+        drop(lab);
         in_real_time(run, tier)
     };
     parallel::both(on_time, || in_simulated_time(run, tier)).map(drop)

@@ -3,22 +3,25 @@
 //! restrictions"). The statements are the same for every [`CopyOwner`]; only the guards differ.
 
 use super::{
-    Batch, RunAs,
-    backup_login::{mark, mark_as_restored, report_field},
-    database,
-    distributed::{
-        discard::{drop_after, is, only_as_judged, vacate},
-        link::{leads, only_where_it_follows, only_where_it_leads},
-    },
-    name::FENCE,
-    owner,
-    role::{epoch_not_newer, indented, locked, refuse_if, refuse_unless},
-    session,
+    discard::{drop_after, is, only_as_judged, vacate},
+    link::{leads, only_where_it_follows, only_where_it_leads},
 };
 use crate::{
     decide::step::RestoredStep,
     model::{DatabaseName, GroupName, Lsn, name::literal},
-    sql::{error::guard, position::END},
+    sql::{
+        error::guard,
+        position::END,
+        statement::{
+            Batch, RunAs,
+            backup_login::{mark, mark_as_restored, report_field},
+            database,
+            name::FENCE,
+            owner,
+            role::{epoch_not_newer, indented, locked, refuse_if, refuse_unless},
+            session,
+        },
+    },
 };
 
 /// Recovery also upgrades a database of an older version, and undoes its open transactions.
@@ -28,7 +31,7 @@ const RESTORING: &str = "d.state = 1 AND d.replica_id IS NULL";
 
 /// For whom a copy was restored.
 #[derive(Clone, Copy)]
-pub(super) enum CopyOwner<'a> {
+pub enum CopyOwner<'a> {
     /// A restore or an import into a new group, whose record has this epoch.
     Cutover { epoch: u64 },
     /// The upgrade with this UID. The copy is recovered only if its log ends at `end`.
@@ -72,7 +75,7 @@ impl CopyOwner<'_> {
     }
 }
 
-pub(super) fn batches(
+pub fn batches(
     group: &GroupName,
     database: &DatabaseName,
     step: &RestoredStep,
