@@ -243,8 +243,8 @@ spec:
       - {apiGroups: [quorate.dev], apiVersions: ["*"], resources: [rollingupgrades], operations: [CREATE, UPDATE], scope: "*"}
   validations:
     - expression: >-
-        !has(object.spec.script.job)
-        || (oldObject != null && has(oldObject.spec.script.job) && object.spec.script.job == oldObject.spec.script.job)
+        !has(object.spec.script) || !has(object.spec.script.job)
+        || (oldObject != null && has(oldObject.spec.script) && has(oldObject.spec.script.job) && object.spec.script.job == oldObject.spec.script.job)
         || authorizer.group('batch').resource('jobs').namespace(request.namespace)
         .check('create').allowed()
       message: >-
