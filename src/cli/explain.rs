@@ -29,6 +29,11 @@ use std::{
 
 /// Has the leading operator observe a group now, and explains the observation.
 pub(super) fn of_group(cluster: &Cluster, name: &str, json: bool) -> Result<String, String> {
+    if name.ends_with(".json") {
+        return Err(format!(
+            "{name} is no group. To fix: pass a saved observation as --file {name}"
+        ));
+    }
     let observation = cluster.with_group(name, CommandEffect::Reads, async |session, name| {
         session.find::<AvailabilityGroup>(name).await?;
         let namespace = &session.namespace;

@@ -75,7 +75,7 @@ pub fn screen(upgrade: &RollingUpgrade, now: Timestamp) -> String {
     }
     match your_turn(upgrade) {
         Some(what) => line("Your turn", &what),
-        None => line("Quorate's turn", "nothing to do but wait"),
+        None => line("Quorate's turn", "wait, unless the line Now names something to fix"),
     }
     out
 }
