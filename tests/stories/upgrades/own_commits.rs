@@ -89,7 +89,7 @@ async fn retired() -> Stage {
     );
     printed::start(&stage).await;
     let [_, upgrade] = printed::begin(&stage, printed::of("orders"), SCRIPT).await;
-    printed::comes_to(&stage, &upgrade, "Soaking").await;
+    printed::comes_to(&stage, &upgrade, "Succeeded").await;
     stage.pass(seconds(15)).await;
     stage
 }
