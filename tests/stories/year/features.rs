@@ -58,12 +58,15 @@ const NOT_DRAWN: &str =
 /// A year's production is no stage. `upgrades::printed` has a group that was one.
 const OF_STAGES: &str = "stageOf";
 
+/// The API server refuses it. `releases::geo` has groups that still have it.
+const REMOVED: &str = "upgradesFrom";
+
 #[test]
 fn the_years_have_every_field_of_a_spec_or_a_reason_not_to() {
     let mut spec = Setup::new(0).desired["spec"].clone();
     FEATURES.iter().for_each(|feature| feature(&mut spec));
     let named: Vec<_> =
-        SET_ELSEWHERE.split(' ').chain(NOT_DRAWN.split(' ')).chain([OF_STAGES]).collect();
+        SET_ELSEWHERE.split(' ').chain(NOT_DRAWN.split(' ')).chain([OF_STAGES, REMOVED]).collect();
     for field in acts::SCHEMA["properties"].as_object().unwrap().keys() {
         assert!(!spec[field].is_null() || named.contains(&field.as_str()), "spec.{field}");
     }
