@@ -26,7 +26,10 @@ use crate::{
     decide::Reason,
     model::condition::ConditionType,
 };
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use k8s_openapi::{
+    apimachinery::pkg::apis::meta::v1::Time,
+    jiff::{SignedDuration, Timestamp},
+};
 use kube::ResourceExt as _;
 use serde_json::json;
 use std::{ops::ControlFlow, time::Duration};
@@ -34,6 +37,8 @@ use tokio::time::sleep;
 
 /// How often the commands ask how far the work is.
 const PROGRESS_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// This machine's clock may be so far behind that of the cluster.
+const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(1);
 
 #[derive(Debug, clap::Args)]
 pub struct Wanted {
@@ -182,6 +187,12 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
 pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, String> {
     let Wanted { group: name, database, into, at, line } = wanted;
     let into = into.ok_or("--into is missing")?;
+    if let Some(at) = at.filter(|at| at.duration_since(Timestamp::now()) > MAX_CLOCK_DIFFERENCE) {
+        return Err(format!(
+            "{at} is in the future. To fix: check the date and the time zone of --at, or leave it \
+             out for the latest state"
+        ));
+    }
     let namespace = &session.namespace;
     let gone = |why| {
         format!(

@@ -105,3 +105,17 @@ async fn access_that_a_dba_takes_from_a_login_of_the_spec_returns_with_an_event(
         stage.becomes_ready().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_to_a_moment_in_the_future_is_refused() {
+    let stage = Stage::empty(setup(11_133));
+    let wanted = Wanted {
+        group: "orders".into(),
+        database: None,
+        into: Some("later".into()),
+        at: Some(jiff::Timestamp::now() + seconds(7_200)),
+        line: None,
+    };
+    let told = restore(session(&stage), wanted).await.unwrap_err();
+    assert!(told.contains("is in the future") && told.contains("time zone"), "{told}");
+}
