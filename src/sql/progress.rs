@@ -151,6 +151,12 @@ impl ProgressReading {
             self.load.seeded_links.extend(row.name("group_name")?);
             self.samples.remove(&subject(ServerActivity::Seeding, &replica, &row)?);
             let unsent = row.number("log_send_queue_size")?.unwrap_or(0);
+            let queue = row.number("redo_queue_size")?.unwrap_or(0);
+            if let Some(group) = row.name("group_name")? {
+                let most =
+                    self.load.queues.entry(group).or_default().entry(database.clone()).or_default();
+                *most = unsent.saturating_add(queue).max(*most);
+            }
             if unsent > 0 {
                 let position = row.text("hardened")?.unwrap_or_default();
                 let sample = with_bytes(unsent.saturating_mul(1_024), position);
@@ -158,7 +164,6 @@ impl ProgressReading {
             }
             // An idle copy may show a small queue for ever.
             let (own_commit, own_time) = own.get(&database).copied().unwrap_or_default();
-            let queue = row.number("redo_queue_size")?.unwrap_or(0);
             if queue > MAX_REDO_QUEUE_KIB || queue > 0 && commit < own_commit {
                 let lag = own_time.zip(committed_at).map_or(0, |(own, its)| (own - its).max(0));
                 let position = row.text("redone")?.unwrap_or_default();

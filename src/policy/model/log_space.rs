@@ -112,6 +112,11 @@ impl Blame {
     pub fn of_lagging(synchronous_replica_lags: bool) -> Self {
         if synchronous_replica_lags { Self::Doubtful } else { Self::Certain }
     }
+
+    /// For a link that keeps up. A secondary of its other side may lag without showing here.
+    pub fn of_following(another_copy_lags: bool) -> Self {
+        if another_copy_lags { Self::Unfounded } else { Self::Doubtful }
+    }
 }
 
 #[cfg(test)]

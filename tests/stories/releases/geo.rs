@@ -103,11 +103,15 @@ async fn another_attempt_waits_until_the_field_and_the_link_of_the_stage_are_gon
         condition_of(&stage.object_of("orders-v2"), "Synchronized").unwrap().0 == "True"
     };
     stage.until("a synchronized stage", seconds(60), is_ready).await;
-    let mut replicas = ["orders-v2-0", "orders-v2-1", "orders-v2-2"];
-    replicas.sort_by_key(|pod| **pod != stage.primary_of("orders-v2"));
-    for pod in replicas {
+    let primary = stage.primary_of("orders-v2");
+    let run =
+        async |pod: &str| stage.connection("dba", &direct(pod)).in_master().run(&statement).await;
+    run(&primary).await.unwrap();
+    for pod in
+        ["orders-v2-0", "orders-v2-1", "orders-v2-2"].into_iter().filter(|pod| *pod != primary)
+    {
         // A replica that has lost the definition with its primary refuses the statement.
-        let _ = stage.connection("dba", &direct(pod)).in_master().run(&statement).await;
+        let _ = run(pod).await;
     }
     assert!(stage.comes_to_again("Switching").await);
     change(&stage, |spec| spec["approved"] = json!(["Switch", "Retire"]));
@@ -135,4 +139,25 @@ async fn a_link_whose_copy_is_away_is_dropped_before_production_stops() {
     assert!(stage.events("LogHeldBack")[0].contains("-dr was dropped"));
     assert_eq!(stage.step(), "RolledBack");
     assert_eq!(condition_of(&stage.group(), "Available").unwrap().0, "True");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_that_keeps_up_stays_while_a_replica_fills_the_log() {
+    budget(250_000);
+    let stage = taken_over("geo").await;
+    assert_eq!(stage.is_over_within(seconds(200)).await, "RolledBack");
+    stage.becomes_ready().await;
+    change(&stage, remove_geo);
+    let primary = stage.primary();
+    let away = stage.replicas().into_iter().find(|pod| *pod != primary).unwrap();
+    stage.cut(&primary, &away);
+    stage.pass(seconds(20)).await;
+    // That is 97 % of the volume.
+    for _ in 0..31 {
+        write_log(&stage, GIB / 2).await;
+        back_up_log(&stage).await;
+        stage.pass(seconds(4)).await;
+    }
+    stage.pass(seconds(30)).await;
+    stage.check(stage.events("LogHeldBack").is_empty(), "the healthy link was dropped");
 }

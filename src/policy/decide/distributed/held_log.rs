@@ -20,11 +20,10 @@ impl LinkProbe {
             if lags(remote.get(name)) {
                 return Blame::of_lagging(member_lags(Mode::Synchronous));
             }
-            // A secondary of the other side may lag without showing here.
             let is_explained = member_lags(Mode::Synchronous)
                 || member_lags(Mode::Asynchronous)
                 || self.links.values().any(|other| lags(other.databases.get(name)));
-            if is_explained { Blame::Unfounded } else { Blame::Doubtful }
+            Blame::of_following(is_explained)
         })
     }
 }

@@ -1,10 +1,11 @@
 //! A distributed AG that the removed `spec.geo` has left. It may still feed a copy for disasters,
 //! so it stays for as long as it does no harm (docs/design/formats.md).
 
+use super::held_log;
 use crate::{
-    decide::{Reason, Step, diagnose::View, twin},
+    decide::{Reason, Step, diagnose::View, distributed::link_name},
     model::{
-        Message, Mode,
+        DatabaseName, GroupName, Message, Mode,
         log_space::{Blame, MAX_LOG_SPACE_PERCENT},
     },
 };
@@ -29,21 +30,26 @@ pub fn warning(view: &View<'_>) -> Option<Message> {
 /// Drops the link before the log that is kept for it stops all writes.
 pub fn give_up(view: &View<'_>) -> Option<Vec<Step>> {
     let load = view.observation.progress.primary.as_ref()?;
-    let own = view.serving()?;
-    let link = own.geo_link.as_ref()?;
-    let has_synchronized_replicas =
-        view.synchronized_secondaries().count() as u32 + 1 >= view.observation.group.synchronous();
-    let observation = view.observation;
-    // Whatever else may hold the log is given up first, by its own rule.
-    let has_other_copies = twin::is_involved(observation)
-        || observation.upgrade.is_some()
-        || own.members.values().any(|member| member.mode == Mode::Asynchronous);
-    let blame = match load.seeded_links.contains(link) {
-        true if !has_synchronized_replicas => Blame::Unfounded,
-        true => Blame::Doubtful,
-        false => Blame::of_lagging(!has_synchronized_replicas || has_other_copies),
+    let link = view.serving()?.geo_link.as_ref()?;
+    let lags = |link: &GroupName, database: &DatabaseName| {
+        let queued = load.queues.get(link).and_then(|queues| queues.get(database));
+        queued.is_none_or(|queued| load.logs.is_held_by(database, *queued))
     };
-    let database = load.logs.filled_by(|_| blame)?;
+    let observation = view.observation;
+    let of_upgrade = observation.upgrade.as_ref().map(|upgrade| link_name(&upgrade.uid));
+    let of_twin = observation.twin.instances.values().flat_map(|twin| twin.facts.links.keys());
+    let other_links: Vec<_> = of_twin.chain(&of_upgrade).filter(|other| *other != link).collect();
+    let database = load.logs.filled_by(|database| {
+        let member_lags = |mode| held_log::any_lags(view, mode, database);
+        if lags(link, database) {
+            return Blame::of_lagging(member_lags(Mode::Synchronous));
+        }
+        Blame::of_following(
+            member_lags(Mode::Synchronous)
+                || member_lags(Mode::Asynchronous)
+                || other_links.iter().any(|other| lags(other, database)),
+        )
+    })?;
     let message = format!(
         "distributed AG {link} was dropped, because the log of {database} waited for a copy and \
          had used over {MAX_LOG_SPACE_PERCENT} % of its room; its copy gets no more commits"

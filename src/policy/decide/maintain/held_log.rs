@@ -23,26 +23,10 @@ const ASSUMED_SEEDING_RATE: i64 = 125_000_000;
 /// Removes an asynchronous replica for which the log would run out of room.
 pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
     let logs = &view.observation.progress.primary.as_ref()?.logs;
-    let own = view.primary()?;
     let primary = view.record.primary();
-    let secondaries = |mode| {
-        let others = own.members.iter().filter(move |(name, _)| *name != primary);
-        others.filter(move |(_, member)| member.mode == mode).map(|(name, _)| name)
-    };
-    let lags = |name: &ReplicaName, database: &DatabaseName| {
-        own.databases.get(database).is_some_and(|copies| {
-            let behind = copies.behind.get(name);
-            let queued = behind.map(|behind| behind.send_queue.saturating_add(behind.redo_queue));
-            let state = copies.remote.get(name).map(String::as_str);
-            !matches!(state, Some(SYNCHRONIZED | SYNCHRONIZING))
-                || queued.is_some_and(|queued| logs.is_held_by(database, queued))
-        })
-    };
-    let (replica, database) = secondaries(Mode::Asynchronous).find_map(|replica| {
-        let database = logs.filled_by(|database| match lags(replica, database) {
-            true => {
-                Blame::of_lagging(secondaries(Mode::Synchronous).any(|other| lags(other, database)))
-            }
+    let (replica, database) = secondaries(view, Mode::Asynchronous).find_map(|replica| {
+        let database = logs.filled_by(|database| match lags(view, replica, database) {
+            true => Blame::of_lagging(any_lags(view, Mode::Synchronous, database)),
             false => Blame::Unfounded,
         })?;
         Some((replica, database))
@@ -56,6 +40,31 @@ pub fn give_up(view: &View<'_>) -> Option<[Step; 2]> {
         Step::RemoveReplica { primary: primary.clone(), replica: replica.clone() },
         Step::EmitEvent { reason: Reason::LogHeldBack, message },
     ])
+}
+
+fn secondaries<'a>(view: &View<'a>, mode: Mode) -> impl Iterator<Item = &'a ReplicaName> {
+    let primary = view.record.primary();
+    let members = view.primary().into_iter().flat_map(|own| &own.members);
+    members
+        .filter(move |(name, member)| *name != primary && member.mode == mode)
+        .map(|(name, _)| name)
+}
+
+/// Whether a secondary's copy of a database may be what the log is kept for.
+fn lags(view: &View<'_>, name: &ReplicaName, database: &DatabaseName) -> bool {
+    let load = view.observation.progress.primary.as_ref();
+    let copies = view.primary().and_then(|own| own.databases.get(database));
+    copies.zip(load).is_some_and(|(copies, load)| {
+        let behind = copies.behind.get(name);
+        let queued = behind.map(|behind| behind.send_queue.saturating_add(behind.redo_queue));
+        let state = copies.remote.get(name).map(String::as_str);
+        !matches!(state, Some(SYNCHRONIZED | SYNCHRONIZING))
+            || queued.is_some_and(|queued| load.logs.is_held_by(database, queued))
+    })
+}
+
+pub fn any_lags(view: &View<'_>, mode: Mode, database: &DatabaseName) -> bool {
+    secondaries(view, mode).any(|name| lags(view, name, database))
 }
 
 /// Whether a replica has to stay out of the group, because it would be given up at once. One that

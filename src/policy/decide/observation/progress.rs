@@ -58,6 +58,10 @@ pub struct PrimaryLoad {
     pub data_bytes: i64,
     /// The distributed groups whose other side has a copy.
     pub seeded_links: BTreeSet<GroupName>,
+    /// By group and database, the KiB that its copies have yet to receive and redo. A copy that
+    /// does not synchronize is missing.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub queues: BTreeMap<GroupName, BTreeMap<DatabaseName, i64>>,
 }
 
 impl WorkProgress {
