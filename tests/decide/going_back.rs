@@ -16,6 +16,7 @@ use super::{
 use quorate_policy::{
     decide::{
         Election, Phase, Plan, Reason, Step, decide,
+        diagnose::View,
         election::OldPrimary,
         observation::{Facts, Probe, Request},
     },
@@ -30,6 +31,13 @@ const TWO: Shape = (2, false, 1);
 
 fn loses_nothing(shape: Shape, events: &[(Event, u8)]) {
     search([(0, Sequence::of(shape, events))].into_iter());
+}
+
+/// Whether a replica that answers counts in an election.
+fn votes(world: &World, replica: &str) -> bool {
+    let observation = world.observe();
+    assert!(observation.member(&name(replica)).is_some(), "{replica} does not answer");
+    View::of(&observation).unwrap().voting().contains(&name(replica))
 }
 
 #[test]
@@ -107,12 +115,31 @@ fn a_volume_that_has_lost_a_record_does_not_vote() {
         THREE,
         &[(Split(4), REST), (Crash(0), 0), (Replace(1, Reverted, Ends), 0), (Heal, 0)],
     );
+
+    // Nothing but writes has happened since the snapshot.
+    let mut world = three(FailoverEngine::Local);
+    let snapshot = world.instance(B).clone();
+    assert!(world.write(&name(A), 1));
+    world.wait(Duration::from_mins(6));
+    (0..5).for_each(|_| drop(world.pass()));
+    assert!(votes(&world, B));
+    world.kill(A);
+    world.replace_pod(&name(B), Volume::Reverted(&snapshot));
+    assert!(!votes(&world, B));
 }
 
 #[test]
 fn a_volume_with_another_claim_does_not_vote() {
     loses_nothing(TWO, &[(Crash(0), 0), (Replace(1, Restored, Ends), REST)]);
     loses_nothing(THREE, &[(Split(1), 0), (Replace(1, Copied, Lives), REST)]);
+
+    // The copy has the newest record, so only its claim tells it from the original.
+    let mut world = three(FailoverEngine::Local);
+    let copy = world.instance(B).clone();
+    assert!(votes(&world, B));
+    world.kill(A);
+    world.replace_pod(&name(B), Volume::Copy(&copy));
+    assert!(!votes(&world, B));
 }
 
 /// A snapshot is written into a claim that the record has only just accepted.
