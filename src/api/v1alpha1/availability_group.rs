@@ -338,7 +338,7 @@ pub struct AvailabilityGroupSpec {
     pub configuration: BTreeMap<String, Scalar>,
     /// Client Service settings, such as type and annotations.
     pub services: Option<Services>,
-    /// No longer supported, and cannot be set. In a stored group, it keeps port 5022 open for these
+    /// Cannot be set; use `spec.twin`. A stored group that has it keeps port 5022 open for these
     /// namespaces.
     #[x_kube(validation = Rule::new("oldSelf.hasValue()").optional_old_self(true)
         .message("spec.upgradesFrom is no longer supported; use spec.twin instead"))]

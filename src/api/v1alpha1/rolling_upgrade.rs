@@ -93,7 +93,7 @@ pub struct RollingUpgradeSpec {
     pub production: UpgradeSlot,
     /// The new version.
     pub stage: UpgradeSlot,
-    /// No longer supported, and cannot be set. A stored upgrade that has it does not switch users.
+    /// Cannot be set; give both groups a `spec.twin`. A stored upgrade that has it switches no users.
     #[schemars(extend("type" = "object", "x-kubernetes-preserve-unknown-fields" = true))]
     #[x_kube(validation = Rule::new("oldSelf.hasValue()").optional_old_self(true)
         .message("spec.geo is no longer supported; give both groups a spec.twin instead"))]

@@ -159,7 +159,7 @@ fn without_reports(observation: &Observation) -> Option<(Reason, Message)> {
         let new = databases(observation)
             .find(|name| has_moved(observation) || !observation.known_databases.contains(*name));
         let Some(new) = new else {
-            let message = "the backup pod has not reported since the pause";
+            let message = "the backup pod has not reported yet";
             return facts.was_paused.then(|| (Reason::BackupPaused, message.into()));
         };
         let message = format!("{new} has no backup in this bucket yet");
