@@ -292,11 +292,6 @@ fn read_members(rows: &[Row]) -> Result<BTreeMap<ReplicaName, Member>, String> {
     Ok(members)
 }
 
-/// `suspend_reason` of a secondary that a forced failover left behind: SUSPEND_FROM_PARTNER. 0 is a
-/// person, and higher numbers are reasons of SQL Server itself (SQL Server docs,
-/// `sys.dm_hadr_database_replica_states`).
-const FROM_PARTNER: i64 = 1;
-
 fn read_group_databases(
     replica: &ReplicaName,
     rows: &[Row],
@@ -316,9 +311,15 @@ fn read_group_databases(
             database.local = state;
             database.state = row.text("database_state_desc")?;
             database.suspended = row.is_set("suspended")?;
-            let reason = row.number("suspend_reason")?.filter(|_| database.suspended);
-            database.left_behind = reason == Some(FROM_PARTNER);
-            database.suspended_by_server = reason.is_some_and(|reason| reason > FROM_PARTNER);
+            // SQL Server docs, `sys.dm_hadr_database_replica_states`: 0 is a person, 1 a forced
+            // failover, and 5 replaces every reason at a restart.
+            match row.number("suspend_reason")? {
+                _ if !database.suspended => {}
+                Some(0) => {}
+                Some(1) => database.left_behind = true,
+                Some(2..=4 | 6..=8) => database.suspended_by_server = true,
+                _ => database.suspended_for_unknown_reason = true,
+            }
             database.end_of_log = row.text("end_of_log")?;
             database.redo_queue = row.number("redo_queue_size")?.unwrap_or(0);
         } else {

@@ -98,6 +98,7 @@ fn join(record: &mut Election, other: &Election) {
     record.changing_voters.extend(changing.cloned().collect::<Vec<_>>());
     record.voters.extend(other.voters.iter().cloned());
     record.left_behind.extend(other.left_behind.clone());
+    record.resumable.retain(|name| other.resumable.contains(name));
     record.commit_quorum = record.commit_quorum.min(other.commit_quorum);
     let primary =
         other.last().process.clone().map(|process| (other.last().primary.clone(), process));

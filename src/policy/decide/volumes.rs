@@ -4,7 +4,7 @@ use super::{
     Observation, Reason, Step,
     diagnose::{View, list},
     health,
-    maintain::databases,
+    maintain::{databases, suspended},
     observation::{ClaimFacts, Replica},
     reason::Effect,
     timing::CONTAINER_START_TIMEOUT,
@@ -245,7 +245,7 @@ pub fn is_expendable(observation: &Observation, name: &ReplicaName) -> bool {
         && view.primary_serves()
         && view.is_following(name)
         && has_nothing_else
-        && !databases::has_left_behind(&view, name)
+        && suspended::with_own_commits(&view, name).is_empty()
         && databases::offline(&view).next().is_none()
 }
 

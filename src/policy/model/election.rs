@@ -84,6 +84,10 @@ pub struct WrittenElection {
     /// Replicas that have not rejoined since a forced failover, with that failover's epoch.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_behind: BTreeMap<String, i64>,
+    /// Replicas whose suspended databases Quorate may resume: they were in sync during an update, or
+    /// a forced failover may discard their commits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resumable: Vec<String>,
     /// Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server
     /// refused FAILOVER while it was stopped.
     #[serde(default)]

@@ -40,7 +40,7 @@ pub(super) fn add(database: &DatabaseName, context: &Context<'_>) -> Vec<Batch> 
 }
 
 /// Checks the epoch, then sends SET HADR RESUME if a forced failover left the copy suspended
-/// (reason 1), or if SQL Server suspended it by itself (higher reasons). It runs as the
+/// (reason 1), or for any other reason than that and a person (0). It runs as the
 /// administrator, because no other login of the operator can be a user of a database that cannot be
 /// opened.
 pub(super) fn resume(
@@ -49,12 +49,15 @@ pub(super) fn resume(
     left_behind: bool,
     context: &Context<'_>,
 ) -> Batch {
-    let is = if left_behind { "=" } else { ">" };
+    let reason = match left_behind {
+        true => "ds.suspend_reason = 1",
+        false => "ds.is_suspended = 1 AND ISNULL(ds.suspend_reason, 5) > 1",
+    };
     let lines = [
         epoch_not_newer(&context.group.name, epoch),
         format!(
             "IF EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds WHERE ds.is_local \
-             = 1 AND ds.is_primary_replica = 0 AND ds.suspend_reason {is} 1 AND ds.database_id = \
+             = 1 AND ds.is_primary_replica = 0 AND {reason} AND ds.database_id = \
              DB_ID({}))\n\x20   ALTER DATABASE {} SET HADR RESUME;",
             database.literal(),
             database.quoted()

@@ -6,7 +6,7 @@ use crate::{
         Step,
         diagnose::{View, list},
         health,
-        maintain::databases,
+        maintain::{databases, suspended},
         observation::{Probe, Replica, ServerHealth, Unasked},
         pages,
         timing::{CONTAINER_START_TIMEOUT, NODE_LOSS_TIMEOUT},
@@ -167,7 +167,7 @@ pub fn needs_seeding(view: &View<'_>, name: &ReplicaName) -> bool {
 fn broken_copies<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
     let damaged = health::damaged_databases(view.observation, name).into_iter();
     let mut broken: Vec<_> = damaged.map(|(database, _)| database).collect();
-    broken.extend(databases::suspended_by_server(view, name));
+    broken.extend(suspended::by_server(view, name));
     broken.sort();
     broken.dedup();
     broken
@@ -188,8 +188,8 @@ fn release_commits(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
 
 /// The end of an action that replaces the copies of a replica.
 fn loss(view: &View<'_>, name: &ReplicaName) -> String {
-    let is_left_behind =
-        view.record.left_behind.contains_key(name) || databases::has_left_behind(view, name);
+    let is_left_behind = view.record.left_behind.contains_key(name)
+        || !suspended::with_own_commits(view, name).is_empty();
     if is_left_behind { format!(", {LOSES_COMMITS}") } else { String::new() }
 }
 
@@ -228,17 +228,17 @@ fn of_answering(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
         return can_reseed(view, name).then(|| Remedy::command(action, command));
     }
     let resume = |db: &str| format!("ALTER DATABASE {db} SET HADR RESUME;");
-    let left_behind = databases::left_behind(view, name);
+    let left_behind = suspended::awaiting_person(view, name);
     if !left_behind.is_empty() {
         let action = format!(
             "snapshot the volume of {name} if you need its data, then resume it, {LOSES_COMMITS}"
         );
         return Some(Remedy::command(action, sql(view, name, &left_behind, resume)));
     }
-    let suspended = databases::suspended_by_person(view, name);
-    if !suspended.is_empty() {
+    let by_person = suspended::by_person(view, name);
+    if !by_person.is_empty() {
         let action = format!("resume data movement on {name}");
-        return Some(Remedy::command(action, sql(view, name, &suspended, resume)));
+        return Some(Remedy::command(action, sql(view, name, &by_person, resume)));
     }
     let outside = databases::blocking_copies(view, name);
     let action =

@@ -61,6 +61,10 @@ pub struct Election {
     /// Members that a forced failover left behind, each with the epoch of that failover. A member
     /// is removed from here when it follows the new primary.
     pub left_behind: BTreeMap<ReplicaName, u64>,
+    /// Replicas whose suspended copies the operator may resume, whatever reason SQL Server shows:
+    /// they were seen working during an update, or a forced failover may discard their commits.
+    /// Whatever else may leave commits behind clears this.
+    pub resumable: BTreeSet<ReplicaName>,
     /// Whether an election has to start the candidate's endpoint before FAILOVER. It is set when
     /// FAILOVER failed in this group while the endpoint was stopped.
     pub starts_endpoint_first: bool,
@@ -187,6 +191,7 @@ impl Election {
             cause: Cause { planned: true, ..Cause::default() },
             refused: BTreeMap::new(),
             left_behind: BTreeMap::new(),
+            resumable: BTreeSet::new(),
             starts_endpoint_first: false,
             times: Times { opened: Some(at), ..Times::default() },
             twin: None,
@@ -256,8 +261,11 @@ impl Election {
         };
         // Elections without a result are part of the same change of the primary.
         let suspected = self.times.suspected.filter(|_| !self.is_settled()).or(Some(since));
+        let resumable =
+            if cause.forced.is_some() { BTreeSet::new() } else { self.resumable.clone() };
         Self {
             epoch,
+            resumable,
             phase: Phase::Open { last: self.last().clone(), unsettled, old_primary },
             cause: Cause { from: cause.from.or_else(|| Some(self.primary().clone())), ..cause },
             times: Times { suspected, opened: Some(at), ..Times::default() },
@@ -302,7 +310,8 @@ impl Election {
         let phase = Phase::Settled(leadership);
         let before = self.with_former_primary();
         let before = Self { refused: BTreeMap::new(), candidates: BTreeSet::new(), ..before };
-        Self { epoch, phase, cause, bootstrapping: false, ..before }.untimed()
+        let resumable = BTreeSet::new();
+        Self { epoch, phase, cause, resumable, bootstrapping: false, ..before }.untimed()
     }
 
     /// Raises the epoch of a record that is older than the instances. Its primary counts as
@@ -317,7 +326,8 @@ impl Election {
         };
         let phase =
             Phase::Elected { candidate, number: None, last, old_primary: OldPrimary::CutOff };
-        Self { epoch, phase, cause, ..self.with_former_primary() }.untimed()
+        let resumable = BTreeSet::new();
+        Self { epoch, phase, cause, resumable, ..self.with_former_primary() }.untimed()
     }
 
     /// Records that SQL Server refused the candidate at the sequence number with which it was
@@ -365,6 +375,8 @@ impl Election {
             record.removed.clear();
         }
         if self.cause.forced.is_some() && !self.is_settled() {
+            let others = self.voters.iter().chain(self.left_behind.keys());
+            record.resumable = others.filter(|_| self.may_discard()).cloned().collect();
             if let Some(twin) = record.twin.as_mut().filter(|twin| twin.resumes) {
                 (twin.resumes, twin.serial) = (false, twin.serial.saturating_add(1));
             }

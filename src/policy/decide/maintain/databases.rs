@@ -1,6 +1,6 @@
 //! Databases of a group whose primary serves.
 
-use super::removed;
+use super::{removed, suspended};
 use crate::{
     decide::{
         Reason, Step,
@@ -9,11 +9,10 @@ use crate::{
         diagnose::{View, follows, list},
         health,
         observation::{Facts, GroupDatabase, GroupFacts, RECOVERING},
-        pages,
         timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
-        DatabaseName, Management, Message, Mode, ReplicaName, Role, Slot,
+        DatabaseName, Management, Message, Mode, ReplicaName, Role,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
     },
 };
@@ -63,58 +62,15 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, Message)> {
     if let Some(message) = removed::in_words(view, coming(view, own)) {
         return Some((Reason::DatabaseRemoved, message));
     }
-    let suspended = own.databases.iter().filter(|(_, database)| database.suspended);
-    if let Some(names) = list(suspended.map(|(name, _)| name)) {
+    let stopped = own.databases.iter().filter(|(_, database)| database.suspended);
+    if let Some(names) = list(stopped.map(|(name, _)| name)) {
         let message = format!("data movement is suspended for {names} on {primary}");
         return Some((Reason::Suspended, message.into()));
     }
-    if let Some(message) = left_behind_in_words(view) {
+    if let Some(message) = suspended::own_commits_in_words(view) {
         return Some((Reason::Suspended, message.into()));
     }
     blocked_in_words(view).map(|message| (Reason::NotSynchronizing, message.into()))
-}
-
-fn copies_where<'a>(
-    view: &View<'a>,
-    name: &ReplicaName,
-    is_so: impl Fn(&GroupDatabase) -> bool,
-) -> Vec<&'a DatabaseName> {
-    let copies = view.member(name).into_iter().flat_map(|group| &group.databases);
-    copies.filter(|(_, copy)| is_so(copy)).map(|(database, _)| database).collect()
-}
-
-pub fn suspended_by_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
-    copies_where(view, name, |copy| {
-        copy.suspended && !copy.left_behind && !copy.suspended_by_server
-    })
-}
-
-/// RESUME would meet the cause again, such as a damaged page (SQL Server docs, "Automatic page
-/// repair"). Copies that wait for their version are left out.
-pub fn suspended_by_server<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
-    let waits = is_resumed_by_update(view, name) || is_too_old(view, name);
-    copies_where(view, name, |copy| copy.suspended_by_server && !waits)
-}
-
-/// An update suspends copies while versions differ. A damaged page is another cause.
-fn is_resumed_by_update(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.observation.update.since.is_some() && !pages::is_damaged(view.observation, name)
-}
-
-/// The copies that a forced failover has suspended, and that only a person may resume.
-pub fn left_behind<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
-    let waits = view.is_following(name) && !view.record.may_discard() && !is_promoted_stage(view);
-    copies_where(view, name, |copy| copy.left_behind && waits)
-}
-
-/// Whether a forced failover has suspended a copy on this replica.
-pub fn has_left_behind(view: &View<'_>, name: &ReplicaName) -> bool {
-    !copies_where(view, name, |copy| copy.left_behind).is_empty()
-}
-
-fn is_promoted_stage(view: &View<'_>) -> bool {
-    view.record.cause.forced.is_none()
-        && view.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage)
 }
 
 /// The databases of which a replica may hold data that no other has. Of one that does not answer,
@@ -127,9 +83,9 @@ pub fn unreplicated<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Database
             listed.filter(|(_, management)| is_left_behind || *management == Management::Ignore);
         return own.map(|(database, _)| database).collect();
     };
-    let suspended = copies_where(view, name, |copy| copy.left_behind);
+    let with_own_commits = suspended::with_own_commits(view, name);
     let own = facts.databases.iter().filter(|(database, copy)| match copy.in_group {
-        true => is_left_behind || suspended.contains(database),
+        true => is_left_behind || with_own_commits.contains(database),
         false => copy.state != "RESTORING",
     });
     own.map(|(database, _)| database).collect()
@@ -175,7 +131,7 @@ pub fn copied_to<'a>(
 }
 
 /// The copies on secondaries that follow the primary.
-fn copies<'a>(
+pub(super) fn copies<'a>(
     view: &View<'a>,
 ) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
     let primary = view.record.primary();
@@ -183,21 +139,6 @@ fn copies<'a>(
     followers.flat_map(|(name, _, group)| {
         group.databases.iter().map(move |(database, copy)| (name, database, &**copy))
     })
-}
-
-fn left_behind_in_words(view: &View<'_>) -> Option<String> {
-    let end = |copy: &GroupDatabase| copy.end_of_log.clone().unwrap_or_else(|| "?".into());
-    let left = copies(view).filter(|(_, _, copy)| copy.left_behind);
-    let left = list(left.map(|(name, database, copy)| {
-        format!("{database} on {name} (its log ends at {})", end(copy))
-    }))?;
-    if is_promoted_stage(view) {
-        return Some(format!(
-            "promoting the stage suspended {left}; the RollingUpgrade resumes data movement"
-        ));
-    }
-    let resuming = if view.record.may_discard() { "; resuming now" } else { "" };
-    Some(format!("the forced failover to {} suspended {left}{resuming}", view.record.primary()))
 }
 
 /// The copies that are outside the group, on a replica that follows the primary. If such a copy
@@ -221,41 +162,6 @@ fn blocked_in_words(view: &View<'_>) -> Option<String> {
         blocking_copies(view, name).into_iter().map(move |database| format!("{database} on {name}"))
     });
     Some(format!("these copies are not in the group: {}", list(copies)?))
-}
-
-/// Resumes copies that a forced failover suspended, if the user allowed it in the `Failover`, and
-/// copies that SQL Server suspended during an update of the pods.
-pub fn resume(view: &View<'_>) -> Vec<Step> {
-    let resume = |replica: &ReplicaName, database: &DatabaseName, left_behind| Step::Resume {
-        replica: replica.clone(),
-        database: database.clone(),
-        epoch: view.record.epoch,
-        left_behind,
-    };
-    let forced = copies(view).filter(|(_, _, copy)| copy.left_behind && view.record.may_discard());
-    let forced = forced.map(|(name, database, _)| resume(name, database, true));
-    let updated = copies(view).filter(|(name, _, copy)| {
-        copy.suspended_by_server && is_resumed_by_update(view, name) && !is_older(view, name)
-    });
-    forced.chain(updated.map(|(name, database, _)| resume(name, database, false))).collect()
-}
-
-/// Whether a replica has an older version of SQL Server than the primary.
-fn is_older(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.version(name) < view.primary_version()
-}
-
-/// Whether a replica gets no data because it has an older version than the primary. SQL Server
-/// suspends its copies until it has the same version (SQL Server docs, "High availability for SQL
-/// Server on Linux").
-pub fn is_too_old(view: &View<'_>, name: &ReplicaName) -> bool {
-    is_older(view, name)
-        && copies(view).any(|(whose, _, copy)| whose == name && copy.suspended_by_server)
-}
-
-/// The same for a replica whose pod restarts with another version in this update.
-pub fn waits_for_its_version(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.replica(name).is_some_and(|replica| replica.pod.outdated) && is_too_old(view, name)
 }
 
 /// Creates databases that are new in the spec and adds them to the group.
@@ -408,25 +314,19 @@ fn keeps_up(database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
         || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
 }
 
-/// The end of a sentence about a replica whose copies are suspended. Empty if none is.
-fn suspended_in_words(view: &View<'_>, name: &ReplicaName) -> String {
-    if let Some(names) = list(suspended_by_server(view, name)) {
-        return format!(": SQL Server has suspended {names} there after an error");
-    }
-    list(suspended_by_person(view, name))
-        .map_or_else(String::new, |names| format!(": data movement is suspended for {names}"))
-}
-
 /// A sentence about what an incomplete replica lacks, with SQL Server's reason why the last copy
 /// failed.
 pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
-    if is_too_old(view, name) {
+    if suspended::is_too_old(view, name) {
         let cause = format!("{name} gets no data until it runs the primary's SQL Server version");
         let remedy = "pin the primary's image digest in spec.image (tag@sha256:..)";
-        return Message::new(cause, (!waits_for_its_version(view, name)).then_some(remedy));
+        return Message::new(
+            cause,
+            (!suspended::waits_for_its_version(view, name)).then_some(remedy),
+        );
     }
     if !lacks_copy(view, name) {
-        return format!("{name} is not synchronized yet{}", suspended_in_words(view, name)).into();
+        return format!("{name} is not synchronized yet{}", suspended::in_words(view, name)).into();
     }
     let on_primary = || view.primary().into_iter().flat_map(|group| &group.databases);
     let failed = on_primary().filter_map(|(database, facts)| {

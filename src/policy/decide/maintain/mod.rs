@@ -17,4 +17,5 @@ pub(super) mod requirements;
 pub(super) mod routing;
 pub mod session_timeout;
 pub mod setup;
+pub(super) mod suspended;
 pub mod upkeep;

@@ -206,13 +206,16 @@ pub struct GroupDatabase {
     /// Whether data movement of the local copy is suspended.
     pub suspended: bool,
     /// Whether a forced failover on another replica suspended the local copy
-    /// (`SUSPEND_FROM_PARTNER`). It stays so until it is resumed.
+    /// (`SUSPEND_FROM_PARTNER`). SQL Server says so until it restarts.
     #[serde(default)]
     pub left_behind: bool,
     /// Whether SQL Server itself suspended the local copy, for example because the primary has a
     /// newer version.
     #[serde(default)]
     pub suspended_by_server: bool,
+    /// Whether the local copy was suspended before the last restart, or for no documented reason.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspended_for_unknown_reason: bool,
     /// The LSN at which the log of the local copy ends, as a decimal number. `None`: there is no
     /// local copy, or SQL Server does not say.
     pub end_of_log: Option<String>,
@@ -234,6 +237,11 @@ pub struct GroupDatabase {
 }
 
 impl GroupDatabase {
+    pub fn is_suspended_by_person(&self) -> bool {
+        self.suspended
+            && !(self.left_behind || self.suspended_by_server || self.suspended_for_unknown_reason)
+    }
+
     pub fn is_recovering(&self) -> bool {
         self.state.as_deref() == Some(RECOVERING)
     }

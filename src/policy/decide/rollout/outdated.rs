@@ -5,7 +5,7 @@ use crate::{
     decide::{
         Observation,
         diagnose::View,
-        maintain::{databases, routing},
+        maintain::{databases, routing, suspended},
         observation::{FailedPod, Replica},
     },
     model::{Mode, ReplicaName},
@@ -47,7 +47,7 @@ pub fn outdated(view: &View<'_>) -> Vec<ReplicaName> {
         (
             name == view.record.primary(),
             view.is_cordoned(name),
-            !databases::waits_for_its_version(view, name),
+            !suspended::waits_for_its_version(view, name),
         )
     };
     old.sort_by_key(|(name, mode)| (place(name), rank(*mode), Reverse(name.ordinal())));
@@ -87,7 +87,7 @@ pub fn failed(view: &View<'_>, old: &[ReplicaName]) -> Vec<FailedPod> {
         new.filter(|(_, replica)| !replica.pod.deleting && replica.pod.node_silent_since.is_none());
     let failed = here.filter(|(name, _)| is_behind(view, name)).filter_map(|(name, replica)| {
         let is_too_old =
-            databases::is_too_old(view, name).then_some("has an older version than the primary");
+            suspended::is_too_old(view, name).then_some("has an older version than the primary");
         let Some(what) =
             is_too_old.or_else(|| failure(replica, view.observation.progress.since_advance(name)))
         else {
@@ -135,7 +135,7 @@ pub fn is_in_order(observation: &Observation) -> bool {
         return false;
     };
     let is_well = |(name, replica): (&ReplicaName, &Replica)| {
-        let is_in_order = !is_behind(&view, name) || databases::waits_for_its_version(&view, name);
+        let is_in_order = !is_behind(&view, name) || suspended::waits_for_its_version(&view, name);
         replica.pod.is_present() && is_in_order
     };
     view.primary_serves() && routing::is_routed(&view) && observation.replicas.iter().all(is_well)

@@ -12,7 +12,7 @@ use crate::{
     decide::{
         Observation, Reason, Step,
         diagnose::View,
-        maintain::databases,
+        maintain::suspended,
         observation::{Probe, Replica, Unasked},
         timing::CONTAINER_START_TIMEOUT,
     },
@@ -132,7 +132,7 @@ fn fails_with_abandoned(observation: &Observation, name: &ReplicaName, replica: 
         let outside_for =
             if facts.group.is_none() { pod.seen_for.unwrap_or_default() } else { behind };
         // The update itself restarts a replica that is older than its primary.
-        let waits = view.is_some_and(|view| databases::waits_for_its_version(&view, name));
+        let waits = view.is_some_and(|view| suspended::waits_for_its_version(&view, name));
         let never_joins = replica.wanted
             && !pod.was_in_order()
             && outside_for >= CONTAINER_RESTART_TIMEOUT

@@ -13,7 +13,7 @@ use crate::{
         diagnose::{View, list, utc},
         election::{Cause, OldPrimary},
         failover::{opening::open_election, switchover},
-        maintain::databases,
+        maintain::suspended,
         managed,
         observation::{FailedPod, Pod, Replica},
         pages,
@@ -148,7 +148,7 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
         && cause.planned
         && cause.from.as_ref() == Some(next)
         && next != view.record.primary();
-    let ends = ends || databases::waits_for_its_version(view, next);
+    let ends = ends || suspended::waits_for_its_version(view, next);
     if let Some(opens) = view.observation.update.opens.filter(|_| !ends) {
         let why = format!(
             "{next} restarts when the window opens at {}; to restart it now, remove \
@@ -185,7 +185,7 @@ pub fn advance(view: &View<'_>, plan: &Plan) -> ControlFlow<Plan, Addition> {
     } else if next == view.record.primary() {
         return hand_over(view, next, waits);
     }
-    if view.observation.update.crowded && !databases::waits_for_its_version(view, next) {
+    if view.observation.update.crowded && !suspended::waits_for_its_version(view, next) {
         return Continue(waits(Reason::Updating, CROWDED.into()));
     }
     let message = restarts(&old) + &precheck::untried(view);
@@ -251,7 +251,7 @@ fn left(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding> {
 /// the primary. Its own restart mends that.
 fn waits_alone(view: &View<'_>, plan: &Plan, next: &ReplicaName) -> bool {
     let waits =
-        plan.reason == Reason::NotSynchronizing && databases::waits_for_its_version(view, next);
+        plan.reason == Reason::NotSynchronizing && suspended::waits_for_its_version(view, next);
     waits && is_in_order(view.observation)
 }
 
@@ -291,7 +291,7 @@ fn keeps_from_restarting(view: &View<'_>, next: &ReplicaName) -> Option<(Reason,
     }
     // No update begins that could not end. But a replica that gets no data before its restart waits
     // for no other one.
-    let old = if databases::waits_for_its_version(view, next) {
+    let old = if suspended::waits_for_its_version(view, next) {
         vec![next.clone()]
     } else {
         outdated(view)
@@ -489,7 +489,7 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
         return None;
     }
     let waits =
-        |name: &ReplicaName| view.is_leaving(name) || databases::waits_for_its_version(view, name);
+        |name: &ReplicaName| view.is_leaving(name) || suspended::waits_for_its_version(view, name);
     if old.iter().any(|name| is_behind(view, name) && !waits(name)) {
         // Its pod may need the new settings to work again.
         let (_, why, _) = precheck::unproven(view, old)?;
@@ -498,7 +498,7 @@ fn explain(view: &View<'_>, plan: &Plan, old: &[ReplicaName]) -> Option<Finding>
     let failed = failed(view, old);
     if let Some(FailedPod { name, .. }) = failed.first() {
         let remedy = match view.observation.update.former.is_some() {
-            _ if databases::is_too_old(view, name) => {
+            _ if suspended::is_too_old(view, name) => {
                 "set spec.image to the primary's image".into()
             }
             _ if view.replica(name).is_some_and(|replica| replica.pod.has_newer_files) => {

@@ -12,6 +12,7 @@ use crate::{
             commit_quorum, databases, fence, geo_link, held_log,
             housekeeping::{self, is_stored, store_settled},
             membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
+            suspended,
         },
         managed::{self, spec_login},
         only_copies,
@@ -45,6 +46,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, instances),
     (Runs::Always, group_role),
     (Runs::Always, late_commits),
+    (Runs::Always, suspended_copies),
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),
@@ -127,6 +129,11 @@ fn late_commits(view: &View<'_>, record: &mut Election) -> PartPlan {
     PartPlan::default()
 }
 
+fn suspended_copies(view: &View<'_>, record: &mut Election) -> PartPlan {
+    suspended::remember(view, record);
+    PartPlan::work(suspended::resume(view))
+}
+
 fn stored_record(view: &View<'_>, record: &mut Election) -> PartPlan {
     let write = (record != view.record).then(|| Step::Record(Box::new(record.clone())));
     PartPlan::work(store_settled(view, record)).wave(Wave::Record, write)
@@ -162,7 +169,7 @@ fn logins(view: &View<'_>, _: &mut Election) -> PartPlan {
 }
 
 fn existing_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
-    PartPlan::work(databases::resume(view))
+    PartPlan::default()
         .retries(removed::steps(view))
         .retries(upload::steps(view.observation))
         .waits(Concern::Databases, databases::problem(view))

@@ -331,7 +331,8 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
     // an upgrade's stage and gets promoted. Resuming them is safe, because a follower has no
     // commits of its own.
     if record.state == TwinState::Following {
-        for database in suspended(instance, "SUSPEND_FROM_PARTNER") {
+        let restarted = suspended(instance, "SUSPEND_FROM_RESTART");
+        for database in suspended(instance, "SUSPEND_FROM_PARTNER").chain(restarted) {
             steps.push(TwinStep::Shared(LinkStep::Resume { database: database.clone() }));
         }
     }

@@ -205,15 +205,15 @@ pub fn join_copy(group: &GroupName, link: &GroupName, database: &DatabaseName) -
     vec![only_where_it_leads(group), join, format!("DELETE {};", backup_login::mark(database))]
 }
 
-/// SET HADR RESUME, if a forced failover left the copy suspended (reason 1). On a forwarder, the
-/// row of its own group shows that. The value of `is_primary_replica` is not documented there, so
-/// it is not used.
+/// SET HADR RESUME, if a forced failover left the copy suspended (reason 1, and 5 after a restart).
+/// On a forwarder, the row of its own group shows that. The value of `is_primary_replica` is not
+/// documented there, so it is not used.
 pub fn resume(group: &GroupName, database: &DatabaseName) -> Batch {
     let text = format!(
         "\
 IF EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds
            JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
-           WHERE g.name = {} AND ds.is_local = 1 AND ds.suspend_reason = 1 AND ds.database_id = DB_ID({}))
+           WHERE g.name = {} AND ds.is_local = 1 AND ds.suspend_reason IN (1, 5) AND ds.database_id = DB_ID({}))
     ALTER DATABASE {} SET HADR RESUME;",
         group.literal(),
         database.literal(),
