@@ -153,7 +153,7 @@ impl BackupLoop<'_> {
                 now.pressure = Pressure { unsaved, ..then.pressure.clone() };
             }
         } else {
-            match pod.query(at, probe::PRESSURE, probe::read_pressure).await {
+            match pod.query(at, &probe::pressure(), probe::read_pressure).await {
                 Ok(mut all) => databases.iter_mut().for_each(|(name, database)| {
                     database.pressure = all.remove(name).unwrap_or_default()
                 }),

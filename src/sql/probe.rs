@@ -225,12 +225,18 @@ WHERE g.name = {group};"
     )
 }
 
+/// Whether the row `s` of `sys.dm_hadr_automatic_seeding` is a seeding that this instance sends now.
+/// Many rows never get an end: CHECK_IF_SEEDING_NEEDED after a failover, CATCHUP of an idle database
+/// (observed on SQL Server 2025), and seedings that were interrupted. So a row counts only while
+/// its copy does not synchronize, and the instance is copying anything at all.
+pub const IS_SEEDING: &str = "\
+s.is_source = 1 AND s.completion_time IS NULL AND s.current_state NOT IN (N'CHECK_IF_SEEDING_NEEDED', N'CATCHUP')
+            AND NOT EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS there
+                            WHERE there.replica_id = s.ag_remote_replica_id AND there.group_database_id = s.ag_db_id AND there.synchronization_state IN (1, 2))
+            AND EXISTS (SELECT 1 FROM sys.dm_hadr_physical_seeding_stats AS p WHERE p.end_time_utc IS NULL)";
+
 /// The list of databases comes from `sys.availability_databases_cluster`. The other view is empty
 /// on some builds for groups without a cluster (fixed by 2022 CU12 and 2019 CU25).
-///
-/// A seeding is running until it has a completion time, whatever its state is. A seeding that a
-/// failover interrupted may never get one, so after ten minutes it only counts while the instance
-/// is copying anything at all.
 fn group_databases_batch(group: &str) -> String {
     format!(
         "\
@@ -241,9 +247,7 @@ SELECT d.database_name, CAST(d.group_database_id AS nvarchar(36)) AS id, r.repli
        ds.log_send_queue_size, ds.secondary_lag_seconds,
        (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.ag_remote_replica_id = r.replica_id
-            AND s.is_source = 1 AND s.completion_time IS NULL
-            AND (s.start_time > DATEADD(minute, -10, GETDATE())
-                 OR EXISTS (SELECT 1 FROM sys.dm_hadr_physical_seeding_stats AS p WHERE p.end_time_utc IS NULL))) AS seedings,
+            AND {IS_SEEDING}) AS seedings,
        (SELECT TOP (1) s.failure_state_desc FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.ag_remote_replica_id = r.replica_id AND s.is_source = 1
         ORDER BY s.start_time DESC) AS seeding_failure

@@ -98,7 +98,7 @@ impl<'a> TransferSource<'a> {
             return Err(BackupError::transient(format!("{name} has left production's group")));
         }
         if min_bytes.is_some() {
-            let mut all = pod.query(at, probe::PRESSURE, probe::read_pressure).await?;
+            let mut all = pod.query(at, &probe::pressure(), probe::read_pressure).await?;
             for (name, history) in &mut histories {
                 history.pressure = all.remove(name).unwrap_or_default();
             }

@@ -9,6 +9,7 @@ use crate::{
     sql::{
         Answer,
         cells::{row, rows},
+        probe::IS_SEEDING,
     },
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -114,12 +115,12 @@ pub fn read_size(answer: &Answer) -> Result<u64, String> {
 
 /// What hastens or delays log backups, and what people are warned of. Backups go on if this
 /// question fails. File 2 is the log, which may have a volume of its own.
-pub const PRESSURE: &str = "\
+pub fn pressure() -> String {
+    format!(
+        "\
 SELECT d.name, l.log_since_last_log_backup_mb AS unsaved, v.total_bytes, v.available_bytes, d.is_master_key_encrypted_by_server,
        (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
-        WHERE s.ag_db_id = d.group_database_id AND s.is_source = 1 AND s.completion_time IS NULL
-            AND (s.start_time > DATEADD(minute, -10, GETDATE())
-                 OR EXISTS (SELECT 1 FROM sys.dm_hadr_physical_seeding_stats AS p WHERE p.end_time_utc IS NULL))) AS seedings,
+        WHERE s.ag_db_id = d.group_database_id AND {IS_SEEDING}) AS seedings,
        (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.is_source = 1 AND s.current_state = N'FAILED'
             AND s.completion_time > DATEADD(day, -1, GETDATE())
@@ -131,7 +132,9 @@ SELECT d.name, l.log_since_last_log_backup_mb AS unsaved, v.total_bytes, v.avail
 FROM sys.databases AS d
 CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
 CROSS APPLY sys.dm_os_volume_stats(d.database_id, 2) AS v
-WHERE d.group_database_id IS NOT NULL AND d.state = 0;";
+WHERE d.group_database_id IS NOT NULL AND d.state = 0;"
+    )
+}
 
 pub fn read_pressure(answer: &Answer) -> Result<BTreeMap<DatabaseName, Pressure>, String> {
     let mut all = BTreeMap::new();

@@ -49,7 +49,7 @@ fn a_pod_probes_and_reports() {
         ("primary", &probe::primary(&group)),
         ("databases", &probe::databases(&group)),
         ("size", &probe::size(&database)),
-        ("pressure", probe::PRESSURE),
+        ("pressure", &probe::pressure()),
         ("stranger", &probe::stranger(&database, Lsn::new("37000000000100001").unwrap())),
         ("session", probe::SESSION),
         ("progress", &probe::progress(57)),

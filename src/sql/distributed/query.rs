@@ -141,7 +141,7 @@ WHERE g.is_distributed = 1 OR g.name = {group};"
 
 /// The names come from the view that lists a group's databases on every build. The view with their
 /// states is empty on some (2019 CU24, 2022 CU10 and CU11). DATEDIFF fails beyond 24 days in
-/// milliseconds.
+/// milliseconds. A check for the need of a seeding never ends, and would hide the seeding before it.
 const SEEDINGS: &str = "\
 SELECT g.name AS group_name, r.replica_server_name AS partner, CAST(s.is_source AS int) AS is_source, s.current_state,
        s.failure_state_desc, DATEDIFF(second, s.completion_time, GETDATE()) AS age,
@@ -152,6 +152,7 @@ SELECT g.name AS group_name, r.replica_server_name AS partner, CAST(s.is_source 
 FROM sys.dm_hadr_automatic_seeding AS s
 LEFT JOIN sys.availability_groups AS g ON g.group_id = s.ag_id
 LEFT JOIN sys.availability_replicas AS r ON r.replica_id = s.ag_remote_replica_id
+WHERE s.current_state <> N'CHECK_IF_SEEDING_NEEDED'
 ORDER BY s.start_time;";
 
 /// Reads how much was transferred. It is not documented to which seeding a row belongs.

@@ -67,8 +67,9 @@ impl LinkProbe {
             let last = self.seedings_over(link).rfind(|other| other.database == seeding.database);
             last.is_some_and(|last| std::ptr::eq(last, *seeding))
         };
-        let others_run =
-            self.seedings_over(link).filter(is_latest).any(|seeding| seeding.age.is_none());
+        // An idle database stays in CATCHUP for ever, although its copy is there.
+        let runs = |seeding: &Seeding| seeding.age.is_none() && seeding.state != "CATCHUP";
+        let others_run = self.seedings_over(link).filter(is_latest).any(runs);
         (is_due && is_connected && !others_run)
             .then(|| LinkStep::SeedAgain { link: link.clone(), to: to.clone() })
     }
