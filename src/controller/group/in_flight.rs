@@ -9,7 +9,9 @@ use crate::{
     controller::execute::RunningStep,
     decide::{
         Observation, Plan, Step,
+        distributed::LinkStep,
         observation::{Facts, FailoverAnswer, FailoverMemo, LoginRefusal, Probe, QuorumRefused},
+        step::twin::TwinStep,
         timing::ROLE_CHANGE_TIMEOUT,
     },
     model::{ReplicaName, format::Format},
@@ -30,7 +32,7 @@ const SYSTEM_VIEW_LAG_MARGIN: Duration = Duration::from_secs(2);
 
 /// The minimum time before a plan step is repeated, for steps whose effect becomes visible only
 /// some time after they return. Zero: the step may be repeated at once.
-const fn pause_after(step: &Step) -> Duration {
+fn pause_after(step: &Step) -> Duration {
     match step {
         // A replica's role changes a moment after the statement returns. Tools that run on real SQL
         // Server instances repeat SET (ROLE = SECONDARY) in the same way.
@@ -42,6 +44,11 @@ const fn pause_after(step: &Step) -> Duration {
         Step::RestartEndpoint { .. } => Duration::from_secs(20),
         Step::RetryPods(_) => Duration::from_secs(15),
         Step::Cutover { .. } => Duration::from_secs(1),
+        Step::Twin { step, .. }
+            if matches!(**step, TwinStep::Shared(LinkStep::Checkpoint { .. })) =>
+        {
+            Duration::from_secs(1)
+        }
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
         Step::FollowEarly { .. } => ROLE_CHANGE_TIMEOUT,
         Step::Checkpoint { .. } => Duration::from_secs(30),

@@ -6,6 +6,7 @@
 //! one of the receiving group the *forwarder*. Only the global primary knows how far the receiving
 //! side is.
 
+use super::LinkStep;
 use crate::model::{
     DatabaseName, GroupName, LoginName, Lsn, Mode, ReplicaName, Role,
     log_space::LogSpaces,
@@ -400,6 +401,19 @@ impl LinkProbe {
                 || here.committed.is_some_and(|committed| hardened > committed)
         });
         has_all && there.state == SYNCHRONIZED && !there.suspended
+    }
+
+    /// Writes log for the copies of a synchronous link that lack nothing and are not SYNCHRONIZED.
+    /// After a change of the mode, the copy of an idle database stays SYNCHRONIZING until the next
+    /// write (observed on SQL Server 2025).
+    pub fn checkpoints(&self, link: &GroupName) -> impl Iterator<Item = LinkStep> {
+        let link = self.links.get(link).filter(|link| link.has_mode(Mode::Synchronous));
+        let copies = link.into_iter().flat_map(|link| &link.databases);
+        copies
+            .filter(|(_, copy)| {
+                copy.follows() && copy.state != SYNCHRONIZED && copy.send_queue == 0
+            })
+            .map(|(database, _)| LinkStep::Checkpoint { database: database.clone() })
     }
 
     pub fn position(&self, database: &DatabaseName) -> Position {

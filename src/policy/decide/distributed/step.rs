@@ -129,6 +129,8 @@ pub enum LinkStep {
     /// `SET HADR RESUME`, if a forced failover left this copy suspended. Other copies are not
     /// changed.
     Resume { database: DatabaseName },
+    /// `CHECKPOINT`, which writes to the log of a database.
+    Checkpoint { database: DatabaseName },
     /// Write an extended property of a database. Refused unless the instance is primary of its
     /// group, and the database is in that group and writable.
     WriteMark {
@@ -248,6 +250,7 @@ impl LinkStep {
             }
             Self::Promote { .. } => "failing over the distributed availability group".into(),
             Self::Resume { database, .. } => format!("resuming database {database}"),
+            Self::Checkpoint { database } => format!("CHECKPOINT in database {database}"),
             Self::WriteMark { database, .. } => {
                 format!("writing an extended property of database {database}")
             }

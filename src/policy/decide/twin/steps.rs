@@ -317,6 +317,11 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
             let step = set_role(pair, link).or_else(|| set_settings(pair, link, instance));
             steps.extend(step.map(change).or_else(|| set_mode(pair)));
             steps.extend(instance.facts.seed_again(link, &record.twin).map(TwinStep::Shared));
+            // A required link refuses writes until it is SYNCHRONIZED, and was synchronous before.
+            let may_write = record.state.takes_writes() && !record.required;
+            if may_write && pair.twin_is(TwinState::Following).is_some() {
+                steps.extend(instance.facts.checkpoints(link).map(TwinStep::Shared));
+            }
             for database in copies::joining(pair) {
                 steps.push(change(LinkStep::JoinCopy {
                     link: link.clone(),

@@ -11,6 +11,7 @@
 //! | `restored.rs` | Restored | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
 //! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | logins, users |
+//! | `../database.rs` | Checkpoint | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `../managed/` | Managed | `quorate_admin` | password hashes, permissions, jobs |
 //! | `../session.rs` | KillSessions | `quorate_admin` | `quorate_act` has no ALTER ANY CONNECTION |
 //!
@@ -80,6 +81,7 @@ pub fn batches(
         }
         LinkStep::DropCopy { proof } => one(discard::drop_copy(group, proof, guard)),
         LinkStep::Resume { database } => one(link::resume(group, database)),
+        LinkStep::Checkpoint { database } => one(super::database::checkpoint(database)),
         LinkStep::Discard { proof, mark } => one(discard::discard(group, proof, mark.as_deref())),
         LinkStep::TakeOutCopy { database, mark } => lent::take_out(group, database, mark),
         LinkStep::DropLentCopy { proof, mark } => one(lent::drop(group, proof, mark.as_deref())),

@@ -366,6 +366,7 @@ fn steps(evil: &str) -> Vec<(Instance, LinkStep)> {
         ),
         (at.clone(), LinkStep::Promote { link: link.clone(), unless_connected: true }),
         (at.clone(), LinkStep::Resume { database: of.clone() }),
+        (at.clone(), LinkStep::Checkpoint { database: of.clone() }),
         (at.clone(), LinkStep::Discard { proof: proof(&of), mark: Some(evil.into()) }),
         (at.clone(), LinkStep::Discard { proof: proof(&of), mark: None }),
         carrying(evil, facts),

@@ -132,7 +132,8 @@ impl Transport for DistributedGroup {
         if view.observation.in_sync_passes < MIN_STABLE_RECONCILES {
             let behind = databases.iter().filter(|name| !on_production.is_in_sync(&link, name));
             let behind = list(behind).unwrap_or_else(|| "none".into());
-            return Err(waits(&format!("databases still behind on the stage: {behind}")));
+            let plan = waits(&format!("databases still behind on the stage: {behind}"));
+            return Err(plan.wave(checkpoints(view)));
         }
         let last = |name: &DatabaseName| Some((name.clone(), on_production.last_commit(name)?));
         let last_commits: Option<_> = databases.iter().map(last).collect();
@@ -272,6 +273,16 @@ fn make_synchronous(view: &UpgradeView<'_>) -> Option<Action> {
         }
     }
     None
+}
+
+/// The barrier usually writes the log that a copy needs to become SYNCHRONIZED. A CHECKPOINT of a
+/// busy database takes time in which production is read-only, so it comes only after a second.
+fn checkpoints(view: &UpgradeView<'_>) -> Vec<Action> {
+    let is_late = view.observation.at.abs_diff(view.record.since) >= 1_000;
+    let Some((primary, facts)) = view.production.primary().filter(|_| is_late) else {
+        return vec![];
+    };
+    facts.checkpoints(&view.link()).map(|step| sql(view.production, primary, step)).collect()
 }
 
 fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
