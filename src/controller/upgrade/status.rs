@@ -226,8 +226,10 @@ fn rehearsal(record: &Record, at: i64) -> Option<RehearsalStatus> {
         {
             plain("Outdated")
         }
-        RehearsalPhase::Returning(RehearsalOutcome::Failed(_))
-        | RehearsalPhase::Over(RehearsalOutcome::Failed(_)) => plain("Failed"),
+        RehearsalPhase::Returning(RehearsalOutcome::Failed(_) | RehearsalOutcome::NotOpened(_))
+        | RehearsalPhase::Over(RehearsalOutcome::Failed(_) | RehearsalOutcome::NotOpened(_)) => {
+            plain("Failed")
+        }
         RehearsalPhase::Over(RehearsalOutcome::Passed(measured)) => RehearsalStatus {
             verified: true,
             seconds: measured.parts(desired).map(|(part, seconds)| (part.into(), seconds)).into(),

@@ -89,6 +89,8 @@ pub enum RehearsalOutcome {
     Passed(Measured),
     /// The value is the error of the script, or says which query gave another answer.
     Failed(String),
+    /// The copies could not be opened, so the script has not run. The value says why.
+    NotOpened(String),
     /// It was ended early, and has no result.
     Abandoned,
 }
@@ -272,13 +274,26 @@ impl Measured {
     }
 }
 
-/// The message about a rehearsal that failed with this error.
-pub fn failed(why: &str) -> Message {
-    Message::with_remedy(
-        format!("{}; production was not touched", why.trim_end_matches('.')),
-        "correct the script or spec.verify to rehearse again; to rerun it unchanged, change \
-         spec.retry",
-    )
+impl RehearsalOutcome {
+    /// Why the rehearsal has failed, and what to do. `None`: it has not.
+    pub fn failure(&self) -> Option<Message> {
+        let (why, consequence, remedy) = match self {
+            Self::Passed(_) | Self::Abandoned => return None,
+            Self::Failed(why) => (
+                why,
+                "production was not touched",
+                "correct the script or spec.verify to rehearse again; to rerun it unchanged, change \
+                 spec.retry",
+            ),
+            Self::NotOpened(why) => (
+                why,
+                "the script has not run, and production was not touched",
+                "change spec.retry to rehearse again; if SQL Server keeps refusing the copies, \
+                 report its error and update in place",
+            ),
+        };
+        Some(Message::with_remedy(format!("{}; {consequence}", why.trim_end_matches('.')), remedy))
+    }
 }
 
 /// What an attempt has to do about rehearsals before production becomes read-only.
@@ -315,8 +330,8 @@ impl RehearsalNeed {
                 }
             }
             (_, None) => Self::GoOn,
-            (Some(RehearsalPhase::Over(RehearsalOutcome::Failed(why))), Some(_)) => {
-                Self::Wait(Reason::RehearsalFailed, failed(why))
+            (Some(RehearsalPhase::Over(outcome)), Some(_)) if let Some(why) = outcome.failure() => {
+                Self::Wait(Reason::RehearsalFailed, why)
             }
             (_, Some(_)) => Self::Rehearse,
         }

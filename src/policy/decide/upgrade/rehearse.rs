@@ -6,7 +6,7 @@ use super::{
     observation::{ScriptFacts, ScriptJobState},
     prepare,
     rehearsal::{
-        self, JOB_OVERHEAD_MS, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
+        JOB_OVERHEAD_MS, Measured, Ping, Rehearsal, RehearsalNeed, RehearsalOutcome,
         RehearsalPhase, subject,
     },
     release, script, sessions, stage_fence,
@@ -129,8 +129,12 @@ impl RehearsalRun<'_> {
     }
 
     fn fail(&self, why: &str) -> Plan {
-        let plan = self.end(RehearsalOutcome::Failed(why.into()), rehearsal::failed(why));
-        Plan { reason: Reason::RehearsalFailed, ..plan }
+        let outcome = match self.rehearsal.phase {
+            RehearsalPhase::TakingOut => RehearsalOutcome::NotOpened(why.into()),
+            _ => RehearsalOutcome::Failed(why.into()),
+        };
+        let message = outcome.failure().unwrap_or_default();
+        Plan { reason: Reason::RehearsalFailed, ..self.end(outcome, message) }
     }
 
     /// Waits no longer than the real run could.
@@ -289,13 +293,12 @@ impl RehearsalRun<'_> {
     fn give_back(&self, outcome: &RehearsalOutcome) -> Plan {
         let view = self.view;
         let lent = &self.rehearsal.lent;
-        let with_outcome = |plan: Plan| match outcome {
+        let with_outcome = |plan: Plan| match outcome.failure() {
             // People can begin to correct the script at once.
-            RehearsalOutcome::Failed(why) => {
-                let message = rehearsal::failed(why).and(plan.message);
-                Plan { reason: Reason::RehearsalFailed, message, ..plan }
+            Some(why) => {
+                Plan { reason: Reason::RehearsalFailed, message: why.and(plan.message), ..plan }
             }
-            RehearsalOutcome::Passed(_) | RehearsalOutcome::Abandoned => plan,
+            None => plan,
         };
         if let Some(plan) = self.transport.drop_rehearsed(view, lent, stops(view)) {
             return with_outcome(plan);

@@ -65,6 +65,7 @@ async fn copies_are_refused(setup: Setup) {
     let [_, mut upgrade] = manifests;
     comes_to(&stage, &upgrade, "Rehearsing").await;
     printed::says(&stage, &upgrade, "fails on orders-v2-").await;
+    printed::says(&stage, &upgrade, "the script has not run").await;
     assert!(stage.ledger.take_gap() < seconds(5), "the rehearsal has stopped production");
 
     upgrade["spec"].as_object_mut().unwrap().remove("rehearsal");
