@@ -17,6 +17,10 @@ questions! { ABOUT_LINKS;
     "Does the leading side of a distributed group show one row for each database, the other \
      side's?" yes,
         "`src/policy/decide/upgrade/observation.rs`: else a staged upgrade never finds both sides level" => rows_of_a_link;
+    "Is the copy of an idle database SYNCHRONIZED after a CHECKPOINT, once its distributed group \
+     was made synchronous?" yes,
+        "`src/policy/decide/distributed/facts.rs`, `checkpoints`: else an idle group cannot change \
+         its region" => idle_link_synchronizes;
     "Is the other side of a distributed group promoted by FORCE_FAILOVER_ALLOW_DATA_LOSS?" yes,
         "`src/sql/statement/distributed/link.rs`, `promote`" => link_taken_over;
     "Does its first log backup then begin where the last one of the former leader has ended?" yes,
@@ -54,6 +58,31 @@ pub async fn linked(instances: &Instances) -> Result<(), String> {
     instances.link().await?;
     admits_all(instances, 2).await?;
     arrives(instances, 2, &[]).await
+}
+
+async fn idle_link_synchronizes(instances: &Instances) -> Found {
+    linked(instances).await?;
+    let name = |text| GroupName::new(text).unwrap();
+    for (i, group) in [(0, "orders"), (2, STAGE)] {
+        let members = [name("orders"), name(STAGE)].into();
+        let step = LinkStep::SetLinkMode { link: name(LINK), members, mode: Mode::Synchronous };
+        instances.upgrade((instances.linked(i, group), step)).await?;
+    }
+    let sql = format!(
+        "SELECT COUNT(*) FROM sys.dm_hadr_database_replica_states AS d JOIN \
+         sys.availability_groups AS g ON g.group_id = d.group_id WHERE g.name = N'{LINK}' AND \
+         d.is_local = 0 AND d.synchronization_state = 2;"
+    );
+    sleep(Duration::from_secs(3)).await;
+    for sent in 0..30 {
+        if instances.count(0, &sql).await? > 0 {
+            return yes_or_no(true, format!("after {sent} of them"));
+        }
+        let step = LinkStep::Checkpoint { database: DatabaseName::new(SHOP).unwrap() };
+        instances.upgrade((instances.linked(0, "orders"), step)).await?;
+        sleep(Duration::from_secs(1)).await;
+    }
+    answer(false, "no, not after 30 of them")
 }
 
 /// An instance that was emptied admits no partner.

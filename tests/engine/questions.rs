@@ -145,6 +145,10 @@ questions! { QUESTIONS;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
         "`src/policy/decide/maintain/rejoin.rs`: it counts in elections and follows the next primary as \
          others do" => offline_without_data;
+    "Does a suspended copy show reason 5 after its instance has restarted?" either,
+        "`src/policy/decide/maintain/suspended.rs`: either is provided for" => reason_after_restart;
+    "Does a failover leave a row about a seeding that has no end?" either,
+        "`src/sql/probe.rs`, `IS_SEEDING`: either is provided for" => seeding_rows_after_failover;
     "Do all replicas show the same group_id?" yes,
         "`src/policy/decide/reverted.rs`, `foreign`: else a replica counts as another group's" => same_group_id;
     "Does a replica that has restarted report the end of its log before it has a role?" either,
@@ -459,6 +463,29 @@ async fn restarted_primary(instances: &Instances) -> Found {
         Ok(_) => answer(false, format!("no, it is {:?}", instances.state(0).await?)),
         Err(_) => answer(true, "yes, for 30 s"),
     }
+}
+
+async fn reason_after_restart(instances: &Instances) -> Found {
+    instances.person(2, "ALTER DATABASE [shop] SET HADR SUSPEND;").await.map_err(said)?;
+    restart(instances, 2).await?;
+    instances.step(Step::Follow { replica: replica(2), epoch: 1 }).await?;
+    instances.until(2, |state| state.connected).await?;
+    let sql = "SELECT MAX(d.suspend_reason_desc) FROM sys.dm_hadr_database_replica_states AS d \
+               WHERE d.is_local = 1;";
+    let reason = instances.text(2, sql).await?.unwrap_or_else(|| "NULL".into());
+    let is_five = reason == "SUSPEND_FROM_RESTART";
+    answer(true, format!("{}, {reason}", if is_five { "yes" } else { "no" }))
+}
+
+async fn seeding_rows_after_failover(instances: &Instances) -> Found {
+    moved(instances).await?;
+    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.until(2, |state| state.connected && state.synchronized).await?;
+    sleep(Duration::from_secs(10)).await;
+    let sql = "SELECT MAX(s.current_state) FROM sys.dm_hadr_automatic_seeding AS s WHERE \
+               s.completion_time IS NULL;";
+    let open = instances.text(1, sql).await?;
+    answer(true, open.map_or_else(|| "no".into(), |state| format!("yes, {state}")))
 }
 
 async fn idle_copy_returns(instances: &Instances) -> Found {

@@ -70,6 +70,22 @@ async fn a_role_change_that_takes_long_and_does_not_show_is_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rows_of_seedings_that_never_end_do_not_hold_up_an_idle_group() {
+    let setup =
+        Setup::new(95).idle_log().spec(|spec| spec["asynchronous"] = json!({ "replicas": 1 }));
+    let stage = Stage::new(setup);
+    stage.becomes_ready_within(seconds(90)).await;
+    let states = "SELECT DISTINCT current_state FROM sys.dm_hadr_automatic_seeding \
+                  WHERE completion_time IS NULL";
+    stage.ask("over", "orders-1");
+    stage.until("moved", seconds(60), |stage| stage.answer("over") == Some(true)).await;
+    stage.becomes_ready_within(seconds(45)).await;
+    let open = stage.as_administrator("orders-1", states).await.unwrap();
+    assert_eq!(open, ["CHECK_IF_SEEDING_NEEDED"]);
+    stage.check(stage.events("Reseeding").is_empty(), "nothing was seeded again");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_idle_database_that_stays_synchronizing_becomes_synchronized() {
     let stage = Stage::new(
         Setup::new(92).idle_log().switch(|switches| switches.idle_stays_synchronizing = true),

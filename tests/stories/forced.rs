@@ -88,6 +88,41 @@ fn after_a_forced_failover_the_old_primary_keeps_what_only_it_has_until_a_person
     with_an_engine(1, a_person_resumes);
 }
 
+#[tokio::test(start_paused = true)]
+async fn what_a_forced_failover_has_preserved_outlasts_a_restart_and_an_update() {
+    let (stage, nodes) = lost_with_what_only_it_had(96, FailoverEngine::default()).await;
+    forced(&stage, false).await;
+    stage.node_on(&nodes[1]);
+    stage.until("it says what was left behind", seconds(60), says_suspended).await;
+    stage.pass(seconds(5)).await;
+    assert!(stage.kill("orders-0"));
+    stage.pass(seconds(40)).await;
+    stage.change(|spec| spec["update"]["restart"] = "once".into());
+    stage.pass(seconds(90)).await;
+    let number = stage.rows_on("orders-0").await.err().and_then(|error| error.number());
+    stage.check(number == Some(976), &format!("the copy was resumed: it answers {number:?}"));
+    let told = stage.group()["status"].to_string();
+    stage.check(told.contains("snapshot the volume of orders-0 if you need its data"), &told);
+    let person = stage.connection("person", &direct("orders-0")).in_master();
+    person.run("ALTER DATABASE [orders] SET HADR RESUME;").await.unwrap();
+    stage.ends_well(seconds(300), vec![]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_a_person_has_suspended_outlasts_a_restart_during_an_update() {
+    let stage = Stage::ready(Setup::new(97)).await;
+    stage.change(|spec| spec["update"] = serde_json::json!({ "restart": "once" }));
+    stage.until("the update", seconds(20), |it| !it.group()["status"]["update"].is_null()).await;
+    stage.pass(seconds(2)).await;
+    let person = stage.connection("person", &direct("orders-1")).in_master();
+    person.run("ALTER DATABASE [orders] SET HADR SUSPEND;").await.unwrap();
+    stage.pass(seconds(10)).await;
+    assert!(stage.kill("orders-1"));
+    stage.pass(seconds(60)).await;
+    let number = stage.rows_on("orders-1").await.err().and_then(|error| error.number());
+    stage.check(number == Some(976), &format!("the copy was resumed: it answers {number:?}"));
+}
+
 async fn the_request_said_so(engine: FailoverEngine) {
     let (stage, nodes) = lost_with_what_only_it_had(92, engine).await;
     forced(&stage, true).await;

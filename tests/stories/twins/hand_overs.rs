@@ -13,6 +13,20 @@ use quorate::{
 use std::time::Duration;
 
 #[tokio::test(start_paused = true)]
+async fn a_group_in_which_nobody_writes_changes_its_region() {
+    let regions = Regions::linked(Setup::new(1_319).idle_log(), "Asynchronous").await;
+    let Regions { east, west, .. } = &regions;
+    east.pass(seconds(10)).await;
+    regions.hand_over(east, "idle");
+    regions.until("an answer", 20, || east.answer("idle").is_some()).await;
+    regions.succeeds(east, "idle").await;
+    regions.follows(east).await;
+    let writer = regions.writer(west, None);
+    regions.takes_writes(west).await;
+    regions.nothing_is_lost([writer]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_lead_goes_to_the_twin_and_back_within_seconds_and_nothing_is_lost() {
     let regions = Regions::linked(Setup::new(1_320), "Asynchronous").await;
     let Regions { east, west, .. } = &regions;

@@ -190,6 +190,10 @@ pub const FROM_REDO: u8 = 2;
 /// Nobody has reported the real one.
 pub const FROM_APPLY: u8 = 4;
 
+/// `SUSPEND_FROM_RESTART`: the copy was suspended before its instance restarted, for whatever reason
+/// (SQL Server docs, `sys.dm_hadr_database_replica_states`). Seen (E), nocentino.
+pub const FROM_RESTART: u8 = 5;
+
 /// One instance's copy of a group. It is on disk before any client or partner hears of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Copy {

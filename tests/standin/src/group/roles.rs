@@ -55,6 +55,9 @@ pub struct Partner {
     /// Databases whose commits wait for the partner although it is not SYNCHRONIZED yet, with the
     /// end of the log at the moment when they began to.
     pub throttled: BTreeMap<String, u64>,
+    /// The other side of a distributed group: where the log ended when it last committed
+    /// asynchronously. It becomes SYNCHRONIZED only with later log. Seen (N), lab, module 14.
+    pub asynchronous_until: BTreeMap<String, u64>,
     /// Databases that are suspended on the partner, with the reason.
     pub suspended: BTreeMap<String, u8>,
     /// In a distributed group: the other side reports that it commits synchronously.
@@ -152,6 +155,9 @@ pub struct State {
     pub told: bool,
     /// The seedings, newest last.
     pub seeding: Vec<Seeding>,
+    /// By partner and database: when a copy has connected that needed no seeding. Its row shows
+    /// CHECK_IF_SEEDING_NEEDED and never ends. Seen after failovers (N), lab; (E), nocentino.
+    pub seeding_checks: BTreeMap<(String, String), SystemTime>,
     /// Backups on this secondary of which the primary has not heard yet.
     pub untold: Vec<Frame>,
     /// What the primary has answered to restored copies that want to join.
@@ -231,6 +237,7 @@ impl Group {
             granted: false,
             told: false,
             seeding: vec![],
+            seeding_checks: BTreeMap::new(),
             untold: vec![],
             verdicts: BTreeMap::new(),
             lease: None,

@@ -19,6 +19,9 @@ pub struct Seeding {
     pub size: u64,
     pub started: SystemTime,
     pub ended: Option<SystemTime>,
+    /// The position of an asynchronous copy that has received no log since its image. Until it
+    /// does, the row shows CATCHUP and no end. Seen (N), lab; (E), nocentino.
+    pub catches_up_from: Option<u64>,
 }
 
 impl Seeding {
@@ -39,6 +42,7 @@ impl Seeding {
             size,
             started: now,
             ended: None,
+            catches_up_from: None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! What a primary knows about the sessions of its partners.
 
-use super::roles::{Group, Role};
+use super::roles::{Group, Role, Seeding};
 use std::{collections::btree_map::Entry, sync::Arc};
 use tokio::time::{Instant, sleep};
 
@@ -59,6 +59,7 @@ impl Group {
         entry.first.clear();
         entry.behind.clear();
         entry.throttled.clear();
+        entry.asynchronous_until.clear();
         entry.suspended.clear();
         entry.reseeding.clear();
         entry.synchronous = false;
@@ -140,16 +141,22 @@ impl Group {
             first.insert(lsn);
             let lacks = shared.database(database).map_or(0, |own| own.log_bytes_after(lsn));
             entry.behind.extend((lacks > LITTLE).then(|| database.to_owned()));
+            if !entry.reseeding.contains(database) {
+                state.seeding_checks.insert((partner.into(), database.into()), shared.now());
+            }
         }
         entry.hardened.insert(database.into(), lsn);
         entry.redone.insert(database.into(), redone);
-        if entry.reseeding.remove(database) {
-            // The secondary has put the image in place.
-            let rows = state
-                .seeding
-                .iter_mut()
-                .filter(|row| row.is_sent_to(partner) && row.database == database);
-            rows.for_each(|row| (row.state, row.ended) = ("COMPLETED", Some(shared.now())));
+        let has_image = entry.reseeding.remove(database);
+        let is_asynchronous =
+            state.copy.config.replicas.get(partner).is_some_and(|it| it.availability_mode == 0);
+        let is_of_copy = |row: &&mut Seeding| row.partner == partner && row.database == database;
+        for row in state.seeding.iter_mut().filter(is_of_copy) {
+            row.catches_up_from.take_if(|from| *from < lsn);
+            if has_image && row.is_sent_to(partner) {
+                (row.state, row.ended) = ("COMPLETED", Some(shared.now()));
+                row.catches_up_from = is_asynchronous.then_some(lsn);
+            }
         }
         drop(guard);
         self.reconcile();

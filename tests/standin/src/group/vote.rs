@@ -177,8 +177,22 @@ impl Group {
             let goals = unmarked
                 .filter_map(|(name, _)| Some((name.clone(), self.goal(state, &partner, name)?)));
             let goals = goals.collect();
-            state.partners.entry(partner).or_default().throttled = goals;
+            let ends = self.asynchronous_ends(state, &partner);
+            let entry = state.partners.entry(partner).or_default();
+            entry.throttled = goals;
+            entry.asynchronous_until.extend(ends);
         }
+    }
+
+    /// The end of each log that a distributed group sends to its other side asynchronously.
+    fn asynchronous_ends(&self, state: &State, partner: &str) -> Vec<(String, u64)> {
+        let is_asynchronous = |entry: &&Partner| {
+            let mut sides = state.committed.replicas.values();
+            self.distributed && (!entry.synchronous || sides.any(|it| it.availability_mode == 0))
+        };
+        let entry = state.partners.get(partner).filter(is_asynchronous);
+        let end = |name: &String| Some((name.clone(), self.instance().ok()?.database(name)?.end()));
+        entry.into_iter().flat_map(|entry| entry.hardened.keys()).filter_map(end).collect()
     }
 
     fn caught_up(&self, state: &State, partner: &str, name: &str) -> bool {
@@ -196,7 +210,8 @@ impl Group {
         let hardened = entry.hardened.get(name).copied();
         let stays =
             self.instance().is_ok_and(|shared| shared.faults.get().idle_stays_synchronizing);
-        let idle = stays && entry.first.get(name).copied() == hardened;
+        let idle = stays && entry.first.get(name).copied() == hardened
+            || entry.asynchronous_until.get(name).is_some_and(|end| hardened <= Some(*end));
         self.goal(state, partner, name).is_some_and(|goal| hardened >= Some(goal)) && !idle
     }
 }

@@ -182,7 +182,9 @@ impl Instance {
         let config = Config { disk: config.disk.lease(), ..config };
         let entries =
             serde_json::from_slice(config.disk.read(ENTRIES)?.as_deref().unwrap_or(b"{}"))?;
-        let copies = group::config::read(&config.disk)?;
+        let mut copies = group::config::read(&config.disk)?;
+        let reasons = copies.values_mut().flat_map(|copy| copy.suspended.values_mut());
+        reasons.for_each(|reason| *reason = group::config::FROM_RESTART);
         let random = AtomicU64::new(
             config.seed
                 ^ copies

@@ -60,6 +60,7 @@ pub struct GroupMoment {
     pub partners: BTreeMap<String, PartnerMoment>,
     pub databases: BTreeMap<String, GroupDatabaseMoment>,
     pub seeding: Vec<Seeding>,
+    pub seeding_checks: BTreeMap<(String, String), SystemTime>,
     /// Time until the external write lease ends. `None`: there is no lease.
     pub lease: Option<Duration>,
 }
@@ -222,6 +223,7 @@ fn group_moment(shared: &Arc<Shared>, group: &Arc<Group>) -> GroupMoment {
             })
             .collect(),
         seeding: state.seeding.clone(),
+        seeding_checks: state.seeding_checks.clone(),
         lease: state.lease.map(|end| end.saturating_duration_since(Instant::now())),
         config: state.copy.config.clone(),
     }

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     catalog::On,
-    group::roles::Role,
+    group::roles::{Role, Seeding},
     instance::snapshot::{CopyMoment, GroupDatabaseMoment, GroupMoment},
     tsql::state::State,
     value::Value,
@@ -277,7 +277,14 @@ fn failed(failure: i64) -> &'static str {
 fn seeding(state: &State, _: &str) -> Rows {
     let mut rows = Rows::new();
     for group in moments(state) {
-        for operation in &group.seeding {
+        let checks = group.seeding_checks.iter().map(|((partner, database), at)| Seeding {
+            state: "CHECK_IF_SEEDING_NEEDED",
+            ..Seeding::new(database, partner, true, 0, *at)
+        });
+        for mut operation in checks.chain(group.seeding.iter().cloned()) {
+            if operation.catches_up_from.is_some() {
+                (operation.state, operation.ended) = ("CATCHUP", None);
+            }
             let database = group.databases.get(&operation.database).map(|database| database.id);
             let remote = group.config.replicas.get(&operation.partner).map(|replica| replica.id);
             let failure = (operation.failure != 0).then_some(operation.failure);
@@ -290,7 +297,7 @@ fn seeding(state: &State, _: &str) -> Rows {
                 maybe(database, Value::Guid),
                 Value::Bit(operation.source),
                 text(operation.state),
-                Value::Bit(operation.state == "COMPLETED"),
+                Value::Bit(matches!(operation.state, "COMPLETED" | "CATCHUP")),
                 maybe(failure, int),
                 maybe(failure, |failure| text(failed(failure))),
                 maybe(failure, |_| int(0)),
