@@ -38,7 +38,7 @@ use tokio::time::sleep;
 /// How often the commands ask how far the work is.
 const PROGRESS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// This machine's clock may be so far behind that of the cluster.
-const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(1);
+const CLOCK_MARGIN: SignedDuration = SignedDuration::from_mins(1);
 
 #[derive(Debug, clap::Args)]
 pub struct Wanted {
@@ -187,7 +187,7 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
 pub async fn restore(session: KubeSession, wanted: Wanted) -> Result<Output, String> {
     let Wanted { group: name, database, into, at, line } = wanted;
     let into = into.ok_or("--into is missing")?;
-    if let Some(at) = at.filter(|at| at.duration_since(Timestamp::now()) > MAX_CLOCK_DIFFERENCE) {
+    if let Some(at) = at.filter(|at| at.duration_since(Timestamp::now()) > CLOCK_MARGIN) {
         return Err(format!(
             "{at} is in the future. To fix: check the date and the time zone of --at, or leave it \
              out for the latest state"

@@ -7,6 +7,7 @@ mod differences;
 mod disasters;
 mod discard;
 mod faults;
+mod forced;
 mod history;
 pub mod log_backups;
 mod logins;

@@ -105,6 +105,9 @@ impl SlotObserver {
             secondary_connections: desired.secondary_connections,
             upgrade: upgrade_of(object),
             role: status.and_then(|status| Some(status.election.as_ref()?.role?.name)),
+            resumable: status
+                .and_then(|status| Some(status.election.as_ref()?.resumable.clone()))
+                .unwrap_or_default(),
             replicas: desired.replicas.clone(),
             facts,
             silence: self.silent.clone(),

@@ -176,9 +176,13 @@ fn begin(observation: &Observation, from: &str) -> Plan {
         Ok(first) => first,
         Err(why) => return stalled(from, &why),
     };
-    // What a forced failover left behind may have commits that no other replica has.
+    // What a forced failover left behind may have commits that no other replica has. Its reason
+    // does not outlast the restart.
     let in_group = |group: &GroupFacts| {
-        let joined = group.databases.iter().filter(|(_, copy)| !copy.left_behind);
+        let joined = group
+            .databases
+            .iter()
+            .filter(|(_, copy)| !copy.left_behind && !copy.suspended_for_unknown_reason);
         joined.map(|(name, _)| name.clone()).collect()
     };
     let members = observation.members().filter(|(name, ..)| !last.left_behind.contains_key(*name));

@@ -84,8 +84,8 @@ pub struct WrittenElection {
     /// Replicas that have not rejoined since a forced failover, with that failover's epoch.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_behind: BTreeMap<String, i64>,
-    /// Replicas whose suspended databases Quorate may resume: they were in sync during an update, or
-    /// a forced failover may discard their commits.
+    /// Replicas that were last seen in sync. Quorate resumes no suspended database elsewhere,
+    /// because a forced failover may have left commits there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub resumable: Vec<String>,
     /// Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server

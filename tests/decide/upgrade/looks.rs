@@ -93,6 +93,9 @@ impl World {
         let up = nodes.filter(|(_, node)| node.up);
         Participant {
             role: None,
+            resumable: (0..state.nodes.len())
+                .map(|ordinal| replica(side, ordinal).to_string())
+                .collect(),
             only_copies: None,
             name: GroupName::new(SIDES[side]).unwrap(),
             namespace: "shop".into(),

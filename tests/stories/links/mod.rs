@@ -121,7 +121,8 @@ async fn a_look_at_a_link_says_who_is_who_and_how_far_each_is() {
     let sent = facts.seedings.iter().rfind(|seeding| seeding.group == Some(link())).unwrap();
     assert_eq!(
         (sent.source, sent.state.as_str(), sent.partner.as_deref()),
-        (true, "COMPLETED", Some("orders-v2"))
+        (true, "CATCHUP", Some("orders-v2")),
+        "nothing was written since the seeding"
     );
     assert_eq!((&sent.database, sent.failure.as_deref()), (&Some(shop()), None));
     assert!(sent.total.is_some_and(|total| total > 0) && sent.bytes == sent.total);

@@ -61,9 +61,8 @@ pub struct Election {
     /// Members that a forced failover left behind, each with the epoch of that failover. A member
     /// is removed from here when it follows the new primary.
     pub left_behind: BTreeMap<ReplicaName, u64>,
-    /// Replicas whose suspended copies the operator may resume, whatever reason SQL Server shows:
-    /// they were seen working during an update, or a forced failover may discard their commits.
-    /// Whatever else may leave commits behind clears this.
+    /// Replicas that were last seen in sync, so that RESUME discards nothing on them. A person's
+    /// SUSPEND removes one, and whatever may leave commits behind without consent clears this.
     pub resumable: BTreeSet<ReplicaName>,
     /// Whether an election has to start the candidate's endpoint before FAILOVER. It is set when
     /// FAILOVER failed in this group while the endpoint was stopped.
@@ -261,8 +260,8 @@ impl Election {
         };
         // Elections without a result are part of the same change of the primary.
         let suspected = self.times.suspected.filter(|_| !self.is_settled()).or(Some(since));
-        let resumable =
-            if cause.forced.is_some() { BTreeSet::new() } else { self.resumable.clone() };
+        let preserves = cause.forced.as_ref().is_some_and(|forced| !forced.resume);
+        let resumable = if preserves { BTreeSet::new() } else { self.resumable.clone() };
         Self {
             epoch,
             resumable,
@@ -375,8 +374,6 @@ impl Election {
             record.removed.clear();
         }
         if self.cause.forced.is_some() && !self.is_settled() {
-            let others = self.voters.iter().chain(self.left_behind.keys());
-            record.resumable = others.filter(|_| self.may_discard()).cloned().collect();
             if let Some(twin) = record.twin.as_mut().filter(|twin| twin.resumes) {
                 (twin.resumes, twin.serial) = (false, twin.serial.saturating_add(1));
             }

@@ -130,17 +130,6 @@ pub fn copied_to<'a>(
     on_primary.filter(move |(_, database)| database.seeding.contains(name)).map(|(name, _)| name)
 }
 
-/// The copies on secondaries that follow the primary.
-pub(super) fn copies<'a>(
-    view: &View<'a>,
-) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
-    let primary = view.record.primary();
-    let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
-    followers.flat_map(|(name, _, group)| {
-        group.databases.iter().map(move |(database, copy)| (name, database, &**copy))
-    })
-}
-
 /// The copies that are outside the group, on a replica that follows the primary. If such a copy
 /// cannot catch up from the log, it prevents a new one until it is dropped (observed on SQL Server
 /// 2025). Only a user knows whether it may be dropped.

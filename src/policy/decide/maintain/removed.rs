@@ -129,7 +129,7 @@ pub fn remember(
     }
     for step in steps {
         if let Step::RemoveReplica { replica, .. } = step
-            && !view.record.left_behind.contains_key(replica)
+            && view.record.resumable.contains(replica)
             && !view.has_gone_back(replica)
             && let Some(claim) = claim_of(view, replica)
         {

@@ -4,16 +4,26 @@
 //! Server no longer says why a copy is suspended. So the record says which replicas are safe to
 //! resume (docs/design/promotion.md).
 
-use super::databases::{copies, is_in_order};
 use crate::{
     decide::{
         Election, Step,
-        diagnose::{View, list},
+        diagnose::{View, follows, list},
         observation::GroupDatabase,
         pages,
     },
-    model::{DatabaseName, ReplicaName, Slot},
+    model::{DatabaseName, ReplicaName, Slot, twin::TwinState},
 };
+
+/// The copies on secondaries that follow the primary.
+fn copies<'a>(
+    view: &View<'a>,
+) -> impl Iterator<Item = (&'a ReplicaName, &'a DatabaseName, &'a GroupDatabase)> {
+    let primary = view.record.primary();
+    let followers = view.observation.members().filter(move |(_, _, group)| follows(group, primary));
+    followers.flat_map(|(name, _, group)| {
+        group.databases.iter().map(move |(database, copy)| (name, database, &**copy))
+    })
+}
 
 fn copies_where<'a>(
     view: &View<'a>,
@@ -25,35 +35,40 @@ fn copies_where<'a>(
 }
 
 /// Keeps [`Election::resumable`] up to date.
-pub fn remember(view: &View<'_>, record: &mut Election) {
-    let observation = view.observation;
-    let versions_differ =
-        observation.members().any(|(name, ..)| view.version(name) != view.primary_version());
-    let may_get_suspended = observation.update.since.is_some() || versions_differ;
-    for (name, _, group) in observation.members() {
+pub fn remember(
+    view: &View<'_>,
+    record: &mut Election,
+    is_in_order: impl Fn(&ReplicaName) -> bool,
+) {
+    let Some(own) = view.primary() else { return };
+    // A promotion across a distributed AG suspends copies, too, and leaves nothing on them.
+    let follows_twin = record.twin.as_ref().is_some_and(|twin| twin.state == TwinState::Following);
+    let expects_suspension = follows_twin || is_stage(view) || view.record.may_discard();
+    for (name, _, group) in view.observation.members() {
         let copies = || group.databases.values();
-        let works = copies().all(|copy| !copy.suspended) && is_in_order(view, name);
-        let waits_for_person = copies().any(|copy| {
-            copy.is_suspended_by_person() || copy.left_behind && !view.record.may_discard()
-        });
-        if works && may_get_suspended {
+        let waits_for_person = copies()
+            .any(|copy| copy.is_suspended_by_person() || copy.left_behind && !expects_suspension);
+        if copies().all(|copy| !copy.suspended) && is_in_order(name) {
             record.resumable.insert(name.clone());
-        } else if works || waits_for_person {
+        } else if waits_for_person || view.has_gone_back(name) {
             record.resumable.remove(name);
         }
     }
-    record.resumable.retain(|name| observation.replicas.contains_key(name));
+    record.resumable.retain(|name| own.members.contains_key(name));
 }
 
-/// Whether the operator may resume a replica's copies. RESUME would meet a damaged page again (SQL
-/// Server docs, "Automatic page repair").
-fn is_resumable(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.record.resumable.contains(name) && !pages::is_damaged(view.observation, name)
-}
-
-/// An update suspends copies while versions differ.
+/// Whether an update resumes a replica's copies, which it suspends while versions differ. RESUME
+/// would meet a damaged page again (SQL Server docs, "Automatic page repair").
 fn is_resumed_by_update(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.observation.update.since.is_some() && is_resumable(view, name)
+    view.observation.update.since.is_some()
+        && view.record.resumable.contains(name)
+        && !pages::is_damaged(view.observation, name)
+}
+
+/// Whether the operator resumes a copy of which SQL Server no longer says why it is suspended.
+fn is_resumed_after_restart(view: &View<'_>, name: &ReplicaName) -> bool {
+    let is_allowed = view.record.may_discard() && view.record.resumable.contains(name);
+    name != view.record.primary() && (is_allowed || is_resumed_by_update(view, name))
 }
 
 /// Whether a copy may have commits that the primary lacks.
@@ -62,11 +77,12 @@ fn may_have_own_commits(view: &View<'_>, name: &ReplicaName, copy: &GroupDatabas
     copy.left_behind || copy.suspended_for_unknown_reason && !is_known
 }
 
-/// The copies that a person has suspended, and can resume without a loss.
+/// The copies that only a person resumes, and that lose nothing by it.
 pub fn by_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
     copies_where(view, name, |copy| {
-        copy.is_suspended_by_person()
-            || copy.suspended_for_unknown_reason && name == view.record.primary()
+        let is_left_alone =
+            !may_have_own_commits(view, name, copy) && !is_resumed_after_restart(view, name);
+        copy.is_suspended_by_person() || copy.suspended_for_unknown_reason && is_left_alone
     })
 }
 
@@ -84,7 +100,7 @@ pub fn with_own_commits<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Data
 
 /// Those of them that only a person may resume.
 pub fn awaiting_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
-    let waits = view.is_following(name) && !is_promoted_stage(view);
+    let waits = view.is_following(name) && !is_resumed_by_upgrade(view, name);
     copies_where(view, name, |copy| {
         waits && may_have_own_commits(view, name, copy) && !is_given_up(view, copy)
     })
@@ -95,9 +111,12 @@ fn is_given_up(view: &View<'_>, copy: &GroupDatabase) -> bool {
     copy.left_behind && view.record.may_discard()
 }
 
-fn is_promoted_stage(view: &View<'_>) -> bool {
-    view.record.cause.forced.is_none()
-        && view.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage)
+fn is_stage(view: &View<'_>) -> bool {
+    view.observation.upgrade.as_ref().is_some_and(|upgrade| upgrade.slot == Slot::Stage)
+}
+
+fn is_resumed_by_upgrade(view: &View<'_>, name: &ReplicaName) -> bool {
+    is_stage(view) && view.record.resumable.contains(name)
 }
 
 /// A sentence about the copies on secondaries that may have commits of their own.
@@ -110,7 +129,10 @@ pub fn own_commits_in_words(view: &View<'_>) -> Option<String> {
         }))
     };
     let all = described(&|name, copy| may_have_own_commits(view, name, copy))?;
-    if is_promoted_stage(view) {
+    let awaits_person = |name: &ReplicaName, copy: &GroupDatabase| {
+        may_have_own_commits(view, name, copy) && !is_resumed_by_upgrade(view, name)
+    };
+    if described(&awaits_person).is_none() {
         return Some(format!(
             "promoting the stage suspended {all}; the RollingUpgrade resumes data movement"
         ));
@@ -129,7 +151,7 @@ pub fn own_commits_in_words(view: &View<'_>) -> Option<String> {
 /// copies that SQL Server suspended during an update of the pods.
 pub fn resume(view: &View<'_>) -> Vec<Step> {
     let chosen = copies(view).filter(|(name, _, copy)| {
-        let is_harmless = copy.suspended_for_unknown_reason && is_resumable(view, name)
+        let is_harmless = copy.suspended_for_unknown_reason && is_resumed_after_restart(view, name)
             || copy.suspended_by_server && is_resumed_by_update(view, name);
         is_given_up(view, copy) || is_harmless && !is_older(view, name)
     });

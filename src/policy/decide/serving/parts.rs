@@ -130,7 +130,7 @@ fn late_commits(view: &View<'_>, record: &mut Election) -> PartPlan {
 }
 
 fn suspended_copies(view: &View<'_>, record: &mut Election) -> PartPlan {
-    suspended::remember(view, record);
+    suspended::remember(view, record, |name| databases::is_in_order(view, name));
     PartPlan::work(suspended::resume(view))
 }
 

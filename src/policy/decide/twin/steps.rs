@@ -336,7 +336,8 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
     // an upgrade's stage and gets promoted. Resuming them is safe, because a follower has no
     // commits of its own.
     if record.state == TwinState::Following {
-        let restarted = suspended(instance, "SUSPEND_FROM_RESTART");
+        let restarted = suspended(instance, "SUSPEND_FROM_RESTART")
+            .filter(|_| pair.view.record.resumable.contains(name));
         for database in suspended(instance, "SUSPEND_FROM_PARTNER").chain(restarted) {
             steps.push(TwinStep::Shared(LinkStep::Resume { database: database.clone() }));
         }

@@ -71,7 +71,7 @@ fn resumes(observation: &UpgradeObservation, record: &Record) -> Vec<Action> {
         |stage: &&Participant| !stage.leads() && stage.claim(&observation.desired.uid).is_some();
     let stage = observation.stage.found.as_ref().filter(follows);
     let is_unwritten = record.step.is_read_only() && !record.cutover.has_switched();
-    stage.filter(|_| is_unwritten).map(links::resumes).unwrap_or_default()
+    stage.filter(|_| is_unwritten).map(|stage| links::resumes(stage, false)).unwrap_or_default()
 }
 
 /// The record that matches the observation.

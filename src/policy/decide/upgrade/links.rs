@@ -1,7 +1,10 @@
 //! What is left of links, and of their promotion, on the replicas of a group.
 
 use super::{Action, DropAs, LinkProbe, LinkStep, observation::Participant, view::sql};
-use crate::model::{DatabaseName, GroupName, ReplicaName, twin::link_number};
+use crate::{
+    decide::distributed::CopyFacts,
+    model::{DatabaseName, GroupName, ReplicaName, twin::link_number},
+};
 
 /// Drops a link on the replicas of the side that leads, where its definition still exists. The
 /// primary comes first.
@@ -24,22 +27,30 @@ pub fn drops_as(group: &Participant, link: &GroupName, primary: DropAs) -> Vec<A
 
 /// Resumes copies that a promotion left suspended, on replicas of the group that answer. The
 /// primary's own copies come first, since the other replicas receive their data from it.
-pub fn resumes(group: &Participant) -> Vec<Action> {
+///
+/// A forced failover of the group suspends copies in the same way. So once users write there, and
+/// after a restart, only the replicas that the group calls resumable are resumed.
+pub fn resumes(group: &Participant, has_users: bool) -> Vec<Action> {
     let Some((primary, its)) = group.primary() else { return vec![] };
+    let is_due = |name: &ReplicaName, copy: &CopyFacts| {
+        let is_restarted = copy.suspend_reason.as_deref() == Some("SUSPEND_FROM_RESTART");
+        let is_resumable = group.resumable.iter().any(|listed| listed == name.as_str());
+        copy.suspended && (is_resumable || !has_users && !is_restarted)
+    };
     let resume = |name: &ReplicaName, database: &DatabaseName| {
         sql(group, name, LinkStep::Resume { database: database.clone() })
     };
     let own = its
         .databases
         .iter()
-        .filter(|(_, facts)| facts.own.as_ref().is_some_and(|own| own.suspended));
+        .filter(|(_, facts)| facts.own.as_ref().is_some_and(|own| is_due(primary, own)));
     let first: Vec<_> = own.map(|(database, _)| resume(primary, database)).collect();
     if !first.is_empty() {
         return first;
     }
     let answering = its.members().filter(|(name, _)| group.facts.contains_key(*name));
     let suspended = answering.flat_map(|(name, member)| {
-        let copies = member.databases.iter().filter(|(_, copy)| copy.suspended);
+        let copies = member.databases.iter().filter(|(_, copy)| is_due(name, copy));
         copies.map(|(database, _)| resume(name, database))
     });
     suspended.collect()

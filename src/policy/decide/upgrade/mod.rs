@@ -173,7 +173,11 @@ fn upkeep(view: &UpgradeView<'_>, plan: &Plan) -> Vec<Action> {
     let record = view.record;
     let is_ours = view.stage_claim().is_some();
     let is_promoted = record.has_barrier() && record.proven.is_empty();
-    let resumes = if is_ours && is_promoted { links::resumes(view.stage) } else { vec![] };
+    let resumes = if is_ours && is_promoted {
+        links::resumes(view.stage, record.cutover.has_switched())
+    } else {
+        vec![]
+    };
     let has_claim = plan.steps().any(|step| matches!(step, Action::Claim(Slot::Stage, _)));
     let fence = if has_claim { vec![] } else { stage_fence::upkeep(view) };
     [fence, resumes, transport::of(record).upkeep(view, plan)].concat()

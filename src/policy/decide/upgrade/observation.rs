@@ -134,6 +134,9 @@ pub struct Participant {
     pub upgrade: Option<ActiveUpgrade>,
     /// The role that it has recorded.
     pub role: Option<GroupRole>,
+    /// `status.election.resumable`
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resumable: Vec<String>,
     /// Replicas that its spec asks for, with the mode of each.
     pub replicas: BTreeMap<ReplicaName, Mode>,
     /// The facts of the replicas that answered.

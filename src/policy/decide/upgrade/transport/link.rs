@@ -176,7 +176,7 @@ impl Transport for DistributedGroup {
         // A commit quorum keeps the promoted databases closed (error 988) until the secondaries of
         // the stage follow.
         let is_closed = view.databases().iter().any(|name| on_stage.marks(name).is_none());
-        (is_closed && !resumes(view.stage).is_empty())
+        (is_closed && !resumes(view.stage, false).is_empty())
             .then(|| waits("resuming the stage's secondaries"))
     }
 
