@@ -4988,7 +4988,7 @@ spec:
                 type: object
               upgradesFrom:
                 description: |-
-                  No longer supported, and cannot be set. In a stored group, it keeps port 5022 open for these
+                  Cannot be set; use `spec.twin`. A stored group that has it keeps port 5022 open for these
                   namespaces.
                 items:
                   maxLength: 63
@@ -5854,6 +5854,13 @@ spec:
                     - at
                     - pod
                     type: object
+                  resumable:
+                    description: |-
+                      Replicas that were last seen in sync. Quorate resumes no suspended database elsewhere,
+                      because a forced failover may have left commits there.
+                    items:
+                      type: string
+                    type: array
                   retirement:
                     description: "Set while the group is retired: what is known of commits since the switch."
                     properties:

@@ -123,8 +123,8 @@ spec:
                 type: boolean
               geo:
                 description: >-
-                  No longer supported, and cannot be set. A stored upgrade that has it does not
-                  switch users.
+                  Cannot be set; give both groups a `spec.twin`. A stored upgrade that has it
+                  switches no users.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:

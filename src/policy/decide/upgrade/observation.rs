@@ -434,6 +434,7 @@ impl Participant {
             secondary_connections: SecondaryConnections::All,
             upgrade: None,
             role: None,
+            resumable: Vec::new(),
             replicas: BTreeMap::new(),
             facts: BTreeMap::new(),
             silence: BTreeMap::new(),
