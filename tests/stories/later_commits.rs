@@ -70,6 +70,8 @@ fn a_group_whose_status_knows_of_later_commits_waits_for_newer_volumes_or_an_ord
 
             // An order that stays in the spec gives up nothing later.
             for number in [4, 5] {
+                // The record notes the volume of a follower one reconcile after it has rejoined.
+                stage.pass(seconds(1)).await;
                 stage.put_back(&early);
                 says(&stage, "Ready", "LaterCommits", 120).await;
                 takes_no_writes(&stage).await;

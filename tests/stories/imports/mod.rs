@@ -84,5 +84,7 @@ async fn count(stage: &Stage, pod: &str, from: &str) -> i32 {
 }
 
 async fn was_seeded(stage: &Stage) -> bool {
-    count(stage, &stage.primary(), "sys.dm_hadr_automatic_seeding").await > 0
+    let seedings =
+        "sys.dm_hadr_automatic_seeding WHERE current_state <> N'CHECK_IF_SEEDING_NEEDED'";
+    count(stage, &stage.primary(), seedings).await > 0
 }

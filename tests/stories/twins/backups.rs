@@ -97,8 +97,8 @@ async fn a_first_leader_that_waits_for_its_twin_does_not_forget_to_restore() {
 async fn seeded_over_the_link(east: &Stage) -> bool {
     let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
     let seeded = "SELECT 1 FROM sys.dm_hadr_automatic_seeding AS s JOIN sys.availability_groups \
-                  AS g ON g.group_id = s.ag_id WHERE g.is_distributed = 1 AND s.current_state = \
-                  N'COMPLETED'";
+                  AS g ON g.group_id = s.ag_id WHERE g.is_distributed = 1 AND s.current_state IN \
+                  (N'COMPLETED', N'CATCHUP')";
     let answer = person.run(&format!("IF EXISTS ({seeded}) THROW 50000, N'seeded', 1;")).await;
     assert!(answer.is_ok() || format!("{answer:?}").contains("seeded"), "{answer:?}");
     answer.is_err()

@@ -139,7 +139,8 @@ async fn a_rehearsal_is_not_felt_by_production() {
         );
     }
     let sent = "SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s JOIN \
-                sys.availability_groups AS g ON g.group_id = s.ag_id WHERE g.is_distributed = 1";
+                sys.availability_groups AS g ON g.group_id = s.ag_id WHERE g.is_distributed = 1 \
+                AND s.current_state <> N'CHECK_IF_SEEDING_NEEDED'";
     assert_eq!(count(&stage, "orders-0", sent).await, 1, "production sends nothing twice");
 
     // The new copy is like any other: it stays in the group when its instance restarts.

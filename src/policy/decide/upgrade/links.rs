@@ -28,14 +28,13 @@ pub fn drops_as(group: &Participant, link: &GroupName, primary: DropAs) -> Vec<A
 /// Resumes copies that a promotion left suspended, on replicas of the group that answer. The
 /// primary's own copies come first, since the other replicas receive their data from it.
 ///
-/// A forced failover of the group suspends copies in the same way. So once users write there, and
-/// after a restart, only the replicas that the group calls resumable are resumed.
+/// A forced failover of the group suspends copies in the same way. So once users write there,
+/// only the replicas that the group calls resumable are resumed.
 pub fn resumes(group: &Participant, has_users: bool) -> Vec<Action> {
     let Some((primary, its)) = group.primary() else { return vec![] };
     let is_due = |name: &ReplicaName, copy: &CopyFacts| {
-        let is_restarted = copy.suspend_reason.as_deref() == Some("SUSPEND_FROM_RESTART");
         let is_resumable = group.resumable.iter().any(|listed| listed == name.as_str());
-        copy.suspended && (is_resumable || !has_users && !is_restarted)
+        copy.suspended && (is_resumable || !has_users)
     };
     let resume = |name: &ReplicaName, database: &DatabaseName| {
         sql(group, name, LinkStep::Resume { database: database.clone() })
