@@ -194,7 +194,12 @@ impl Rollout {
         let record = observation.record.as_ref().filter(|record| record.is_settled());
         let primary = record.and_then(|record| observation.replicas.get(record.primary()));
         let has_new = |primary: &Replica| primary.facts().is_some() && primary.pod.is_updated();
-        if same || is_done || self.settled.is_some() && primary.is_some_and(has_new) {
+        // The spec of a new group may change as soon as the group is Ready, before it is calm.
+        let is_first = self.has_recalled
+            && self.settled.is_none()
+            && primary.is_some()
+            && observation.wanted().all(|(_, replica)| has_new(replica));
+        if same || is_done || is_first || self.settled.is_some() && primary.is_some_and(has_new) {
             // The StatefulSet's annotation is rewritten only for a change that needs a pod restart,
             // and not, for example, for new labels.
             if self.settled_pods().is_none_or(|former| differs(&observation.group, former)) {
