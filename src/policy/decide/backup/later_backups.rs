@@ -36,6 +36,10 @@ pub fn ask(view: &View<'_>) -> StoreAnswer {
     let Some((backup, own)) = observation.backup_spec().zip(observation.newest_member()) else {
         return StoreAnswer::NothingLater;
     };
+    // A restore that was interrupted has no commits to serve, and reads the store again.
+    if own.databases.is_empty() && observation.group.backups.restore_from.is_some() {
+        return StoreAnswer::NothingLater;
+    }
     let remembered = match &observation.backups.remembered {
         Some(Ok(remembered)) => remembered,
         Some(Err(why)) => return StoreAnswer::Unknown(format!("msdb cannot be read: {why}"), None),
