@@ -113,9 +113,16 @@ impl Blame {
         if synchronous_replica_lags { Self::Doubtful } else { Self::Certain }
     }
 
-    /// For a link that keeps up. A secondary of its other side may lag without showing here.
-    pub fn of_following(another_copy_lags: bool) -> Self {
-        if another_copy_lags { Self::Unfounded } else { Self::Doubtful }
+    /// For a link. One that keeps up is not cleared, because a secondary of its other side may lag
+    /// without showing here.
+    pub fn of_link(link_lags: bool, synchronous_replica_lags: bool, other_copy_lags: bool) -> Self {
+        if link_lags {
+            Self::of_lagging(synchronous_replica_lags)
+        } else if synchronous_replica_lags || other_copy_lags {
+            Self::Unfounded
+        } else {
+            Self::Doubtful
+        }
     }
 }
 

@@ -188,9 +188,7 @@ fn release_commits(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
 
 /// The end of an action that replaces the copies of a replica.
 fn loss(view: &View<'_>, name: &ReplicaName) -> String {
-    let is_left_behind = view.record.left_behind.contains_key(name)
-        || !suspended::with_own_commits(view, name).is_empty();
-    if is_left_behind { format!(", {LOSES_COMMITS}") } else { String::new() }
+    if suspended::is_left_behind(view, name) { format!(", {LOSES_COMMITS}") } else { String::new() }
 }
 
 pub fn rebuild(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {

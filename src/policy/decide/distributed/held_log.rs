@@ -17,13 +17,9 @@ impl LinkProbe {
             let member_lags = |mode| {
                 self.members().any(|(_, it)| it.mode == mode && lags(it.databases.get(name)))
             };
-            if lags(remote.get(name)) {
-                return Blame::of_lagging(member_lags(Mode::Synchronous));
-            }
-            let is_explained = member_lags(Mode::Synchronous)
-                || member_lags(Mode::Asynchronous)
+            let other_copy_lags = member_lags(Mode::Asynchronous)
                 || self.links.values().any(|other| lags(other.databases.get(name)));
-            Blame::of_following(is_explained)
+            Blame::of_link(lags(remote.get(name)), member_lags(Mode::Synchronous), other_copy_lags)
         })
     }
 }

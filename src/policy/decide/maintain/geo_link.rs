@@ -41,14 +41,9 @@ pub fn give_up(view: &View<'_>) -> Option<Vec<Step>> {
     let other_links: Vec<_> = of_twin.chain(&of_upgrade).filter(|other| *other != link).collect();
     let database = load.logs.filled_by(|database| {
         let member_lags = |mode| held_log::any_lags(view, mode, database);
-        if lags(link, database) {
-            return Blame::of_lagging(member_lags(Mode::Synchronous));
-        }
-        Blame::of_following(
-            member_lags(Mode::Synchronous)
-                || member_lags(Mode::Asynchronous)
-                || other_links.iter().any(|other| lags(other, database)),
-        )
+        let other_copy_lags = member_lags(Mode::Asynchronous)
+            || other_links.iter().any(|other| lags(other, database));
+        Blame::of_link(lags(link, database), member_lags(Mode::Synchronous), other_copy_lags)
     })?;
     let message = format!(
         "distributed AG {link} was dropped, because the log of {database} waited for a copy and \

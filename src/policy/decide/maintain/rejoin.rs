@@ -311,9 +311,7 @@ fn may_disconnect_primary(view: &View<'_>, rejoining: &ReplicaName) -> bool {
 /// Whether the operator may discard what only this replica has. After a forced failover it may do
 /// so only if the user allowed it.
 fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
-    let is_left_behind = view.record.left_behind.contains_key(name)
-        || !super::suspended::with_own_commits(view, name).is_empty();
-    !is_left_behind || view.record.may_discard()
+    !super::suspended::is_left_behind(view, name) || view.record.may_discard()
 }
 
 /// Removes a member from the group because it cannot connect as it is. The member

@@ -98,7 +98,12 @@ pub fn with_own_commits<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Data
     copies_where(view, name, |copy| may_have_own_commits(view, name, copy))
 }
 
-/// Those of them that only a person may resume.
+/// Whether a forced failover has left a replica behind, or may have left commits on its copies.
+pub fn is_left_behind(view: &View<'_>, name: &ReplicaName) -> bool {
+    view.record.left_behind.contains_key(name) || !with_own_commits(view, name).is_empty()
+}
+
+/// The copies with commits of their own that only a person may resume.
 pub fn awaiting_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseName> {
     let waits = view.is_following(name) && !is_resumed_by_upgrade(view, name);
     copies_where(view, name, |copy| {
