@@ -2275,7 +2275,7 @@ spec:
                 type: boolean
               image:
                 description: |-
-                  SQL Server image, such as `mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04`. Use a
+                  SQL Server image, such as `mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04`. Use a
                   digest or an immutable tag.
                 maxLength: 512
                 minLength: 1
@@ -5742,6 +5742,30 @@ spec:
                       Why the old primary cannot acknowledge commits during the election: CutOff, AtRest or
                       HandsOver.
                     type: string
+                  partialCopies:
+                    additionalProperties:
+                      additionalProperties:
+                        description: A copy that a seeding has begun to make.
+                        properties:
+                          generation:
+                            description: The generation of the spec when a seeding was last seen to fill it.
+                            format: int64
+                            type: integer
+                          isThere:
+                            description: Whether the last one was not seen dropped yet.
+                            type: boolean
+                          tries:
+                            description: How often one was begun.
+                            minimum: 0
+                            type: integer
+                        required:
+                        - generation
+                        - isThere
+                        - tries
+                        type: object
+                      type: object
+                    description: The copies that seedings have begun to make, by replica and database.
+                    type: object
                   planned:
                     description: >-
                       Whether the cause is a request, a drain or the first start, rather than a
@@ -5921,6 +5945,11 @@ spec:
                   state:
                     description: Open, Elected or Settled. Format 1 also has Void.
                     type: string
+                  suspended:
+                    description: Secondaries whose databases Quorate has suspended for a restart.
+                    items:
+                      type: string
+                    type: array
                   target:
                     description: The replica named in the `Failover`.
                     type: string

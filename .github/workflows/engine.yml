@@ -65,7 +65,7 @@ jobs:
         include:
           - {version: "2019", older: 2019-CU31-ubuntu-20.04}
           - {version: "2022", older: 2022-CU22-ubuntu-22.04}
-          - {version: "2025", older: 2025-CU3-ubuntu-24.04}
+          - {version: "2025", older: 2025-CU10-ubuntu-24.04}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - name: room for the images of SQL Server on three nodes

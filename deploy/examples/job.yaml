@@ -20,7 +20,7 @@ spec:
           containers:
             - name: sqlcmd
               # The image of the group has sqlcmd, and the nodes have it already.
-              image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+              image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
               # -b: a statement error fails the Job. -I: QUOTED_IDENTIFIER, which filtered indexes need.
               command: [/opt/mssql-tools18/bin/sqlcmd, -b, -I, -S, orders-rw.shop.svc, -d, orders, -U, shop, -Q]
               args: ["SELECT COUNT(*) AS tables FROM sys.tables"]

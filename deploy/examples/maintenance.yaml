@@ -21,7 +21,7 @@ spec:
           securityContext: {runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: sqlcmd
-              image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+              image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
               command: [/opt/mssql-tools18/bin/sqlcmd, -b, -I, -S, "orders-$(REPLICA).orders-replicas.shop.svc", -d, orders, -U, maintenance, -Q]
               args:
                 - |
@@ -56,7 +56,7 @@ kind: AvailabilityGroup
 metadata: {name: orders, namespace: shop}
 spec:
   acceptEula: true
-  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+  image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
   edition: Developer
   synchronous: {replicas: 3}
   pod: {requireSpread: true}

@@ -4,7 +4,7 @@ kind: AvailabilityGroup
 metadata: {name: orders, namespace: shop}
 spec:
   acceptEula: true
-  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+  image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
   edition: Developer
   synchronous: {replicas: 3}
   databases: [{name: orders}]

@@ -7,7 +7,7 @@ metadata: {name: orders-v2, namespace: shop}
 spec:
   stageOf: {group: orders, database: orders}
   acceptEula: true
-  image: mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04
+  image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
   edition: Developer
   synchronous: {replicas: 3}
   pod: {requireSpread: true}

@@ -87,13 +87,12 @@ pub fn choose<'a>(
         );
         BackupLocation::example(source.major() < 16)
     });
-    let tag = match source.major() {
-        15 if location.is_azure => "2019-CU32-ubuntu-20.04",
-        ..=16 => "2022-CU24-ubuntu-22.04",
-        _ => "2025-CU3-ubuntu-24.04",
+    let usual = match source.major() {
+        15 if location.is_azure => crate::model::image::FOR_2019,
+        ..=16 => crate::model::image::FOR_2022,
+        _ => crate::model::image::FOR_2025,
     };
-    let image =
-        choices.image.clone().unwrap_or_else(|| format!("mcr.microsoft.com/mssql/server:{tag}"));
+    let image = choices.image.clone().unwrap_or_else(|| usual.into());
     check_version(source, &image, findings);
     let name = choices.name.clone().unwrap_or_else(|| match databases {
         [only] => object_name(&only.name, MAX_NAME_LENGTH_WITH_AGENT),

@@ -198,7 +198,7 @@ fn the_manifest_is_like_the_source() {
         (database(|it| it.name = "注文".into()), "importFrom/store/secretName", json!("db-source")),
         (of_2019(azure), "image", image("2019-CU32-ubuntu-20.04")),
         (of_2019(azure), "importFrom/store/path", json!("SQL1")),
-        (of_2019(amazon), "image", image("2022-CU24-ubuntu-22.04")),
+        (of_2019(amazon), "image", image("2022-CU27-GDR1-ubuntu-22.04")),
         (of_2019(amazon), "importFrom/store/path", json!("SQL1")),
         (of_2019(amazon), "importFrom/store/bucket", json!("old")),
         (of_2019(amazon), "importFrom/store/region", json!("eu-west-1")),

@@ -218,7 +218,9 @@ fn step_in_words(step: &Step) -> String {
             let deny: Vec<_> = deny.iter().map(|name| name.as_str()).collect();
             format!("{replica} starts its endpoint; it denies [{}]", deny.join(", "))
         }
-        Step::Follow { replica, epoch } | Step::FollowEarly { replica, epoch } => {
+        Step::Follow { replica, epoch }
+        | Step::FollowEarly { replica, epoch }
+        | Step::FollowAgain { replica, epoch } => {
             format!("{replica} becomes secondary (epoch {epoch})")
         }
         Step::Failover { replica, epoch, number, force, .. } => {

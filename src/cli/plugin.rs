@@ -362,8 +362,8 @@ impl PluginCommand {
             Self::Restore { wanted, cluster, .. } => {
                 let effect = if wanted.database.is_some() { Changes } else { Reads };
                 cluster.with_group(&wanted.group.clone(), effect, async |session, name| {
-                    recovery::restore(session, recovery::Wanted { group: name.into(), ..wanted })
-                        .await
+                    let wanted = recovery::Wanted { group: name.into(), ..wanted };
+                    Box::pin(recovery::restore(session, wanted)).await
                 })
             }
             Self::Import { mut wanted, cluster } => {

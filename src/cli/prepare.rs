@@ -51,7 +51,22 @@ pub fn prepare(to: &Path, settings: &[String]) -> Result<String, String> {
     let text = configuration(settings)?;
     let file = to.join("mssql.conf");
     write(&file, text.as_bytes()).map_err(|error| format!("{}: {error}", file.display()))?;
-    Ok(format!("wrote {}", file.display()))
+    let socket = std::net::UdpSocket::bind((std::net::Ipv6Addr::UNSPECIFIED, 0));
+    Ok(format!("wrote {}{}", file.display(), socket.err().map_or("", |error| ipv6_hint(&error))))
+}
+
+/// On a kernel without IPv6, SQL Server may not reach a partner by its name (SQL Server docs, "Known
+/// issues", "Network").
+fn ipv6_hint(error: &io::Error) -> &'static str {
+    /// `EAFNOSUPPORT` on Linux.
+    const NO_SUCH_FAMILY: i32 = 97;
+    match error.raw_os_error() {
+        Some(NO_SUCH_FAMILY) => {
+            "\nThe kernel of this node has no IPv6, so this replica may be unable to join its group. \
+             To fix: boot the node without ipv6.disable=1, and disable IPv6 with sysctl instead"
+        }
+        _ => "",
+    }
 }
 
 /// Puts these CAs where SQL Server looks for those of S3 servers (SQL Server docs, "Back up to URL

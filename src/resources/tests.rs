@@ -62,7 +62,7 @@ fn the_server_runs_confined_and_has_no_liveness_probe() {
         .iter()
         .find(|e| e["name"] == "MSSQL_MEMORY_LIMIT_MB")
         .unwrap();
-    assert_eq!(memory["value"], "3276");
+    assert_eq!(memory["value"], "2048");
 }
 
 #[test]

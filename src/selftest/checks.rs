@@ -183,7 +183,7 @@ pub fn build(group: &Group, image_or_banner: &str) -> CheckAnswer {
             matches!((year, update), (2019, 24) | (2022, 10 | 11)),
             "does not show whether a secondary is ready for a failover",
         ),
-        (year == 2022 && update < 20, "ignores a CPU limit on cgroup v2 (until CU20)"),
+        (year == 2022 && update < 20, "ignores a memory limit on cgroup v2 (until CU20)"),
         (
             year == 2025 && update < 7 && is_pinnable(group),
             "may not start on pinned CPUs, as the static CPU manager gives these pods (until CU7)",

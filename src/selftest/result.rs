@@ -94,7 +94,7 @@ impl StepRecord {
     }
 }
 
-/// What docs/reference/engine.md calls unverified, as far as a step comes by it.
+/// What nobody has verified on a real engine, as far as a step comes by it.
 #[derive(
     Clone,
     Copy,

@@ -18,7 +18,7 @@ pub const RUN: &str = "selftest.quorate.dev/run";
 /// limit on host names.
 pub const PREFIX: &str = "selftest-";
 /// That of the examples, so that the quickstart pulls one image.
-pub const DEFAULT_IMAGE: &str = "mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04";
+pub const DEFAULT_IMAGE: &str = crate::model::image::FOR_2025;
 /// The database into which the writer writes.
 pub const DATABASE: &str = "ledger";
 pub const LOG_INTERVAL_SECONDS: u64 = 30;

@@ -18,8 +18,8 @@ use crate::{
         },
     },
     model::{
-        DatabaseName, LoginName, ReplicaName, Role, SecondaryConnections, SequenceNumber,
-        format::Format, group::ENDPOINT_PORT, name::hash, upgrade::FenceFacts,
+        DatabaseName, GroupName, LoginName, ReplicaName, Role, SecondaryConnections,
+        SequenceNumber, format::Format, group::ENDPOINT_PORT, name::hash, upgrade::FenceFacts,
     },
 };
 use std::collections::BTreeMap;
@@ -240,6 +240,11 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
     let pending = row.number("operational_state")? == Some(PENDING_FAILOVER);
     let commit_quorum = row.number("commit_quorum")?.unwrap_or(0);
     let waiting = row.duration("commit_pending")?;
+    let links = read_links(&row.text("links")?.unwrap_or_default());
+    let is_of_geo = |link: &&GroupName| {
+        let rest = link.as_str().strip_prefix("quorate-");
+        rest.is_some_and(|rest| rest.ends_with("-dr") || rest.ends_with("-chain"))
+    };
     Ok(GroupFacts {
         id: row.text("id")?.filter(|guid| guid.len() == 36),
         // A member for which SQL Server shows no role yet counts as RESOLVING.
@@ -254,10 +259,21 @@ fn read_state(row: &Cells<'_>) -> Result<GroupFacts, String> {
         commit_pending: waiting.is_some(),
         commit_pending_for: waiting.unwrap_or_default(),
         copied_from: row.text("other_url")?.as_deref().and_then(namespace_in),
-        geo_link: row.name("geo_link")?,
+        geo_link: links.keys().find(is_of_geo).cloned(),
+        hides_role: role.is_none(),
+        links,
         members: BTreeMap::new(),
         databases: BTreeMap::new(),
     })
+}
+
+/// Reads `name role,name role`.
+fn read_links(text: &str) -> BTreeMap<GroupName, Role> {
+    let link = |entry: &str| {
+        let (name, role) = entry.rsplit_once(' ')?;
+        Some((GroupName::new(name).ok()?, Role::from_repr(role.parse().ok()?)?))
+    };
+    text.split(',').filter_map(link).take(MAX_MEMBERS).collect()
 }
 
 /// The namespace in an `ENDPOINT_URL` that Quorate has written. An address that a DBA has chosen
@@ -320,6 +336,7 @@ fn read_group_databases(
                 Some(2..=4 | 6..=8) => database.suspended_by_server = true,
                 _ => database.suspended_for_unknown_reason = true,
             }
+            database.is_arriving = row.number("arrivals")? > Some(0);
             database.end_of_log = row.text("end_of_log")?;
             database.redo_queue = row.number("redo_queue_size")?.unwrap_or(0);
         } else {

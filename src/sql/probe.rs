@@ -205,7 +205,9 @@ SELECT CAST(g.group_id AS nvarchar(36)) AS id, g.sequence_number, CAST(g.basic_f
        CAST(rs.role AS int) AS role, CAST(rs.operational_state AS int) AS operational_state,
        CAST(rs.connected_state AS int) AS connected_state, gs.primary_replica, {pending} AS commit_pending,
        ({other_url}) AS other_url,
-       (SELECT MIN(l.name) FROM sys.availability_groups AS l WHERE l.is_distributed = 1 AND (l.name LIKE N'quorate-%-dr' OR l.name LIKE N'quorate-%-chain')) AS geo_link
+       (SELECT STRING_AGG(CONCAT(l.name, N' ', ls.role), N',') FROM sys.availability_groups AS l
+        JOIN sys.dm_hadr_availability_replica_states AS ls ON ls.group_id = l.group_id AND ls.is_local = 1
+        WHERE l.is_distributed = 1 AND l.name LIKE N'quorate%') AS links
 FROM sys.availability_groups AS g
 LEFT JOIN sys.dm_hadr_availability_replica_states AS rs ON rs.group_id = g.group_id AND rs.is_local = 1
 LEFT JOIN sys.dm_hadr_availability_group_states AS gs ON gs.group_id = g.group_id
@@ -248,6 +250,8 @@ SELECT d.database_name, CAST(d.group_database_id AS nvarchar(36)) AS id, r.repli
        (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.ag_remote_replica_id = r.replica_id
             AND {IS_SEEDING}) AS seedings,
+       (SELECT COUNT(*) FROM sys.dm_hadr_automatic_seeding AS s
+        WHERE s.ag_db_id = d.group_database_id AND s.is_source = 0 AND s.completion_time IS NULL AND s.current_state = N'SEEDING') AS arrivals,
        (SELECT TOP (1) s.failure_state_desc FROM sys.dm_hadr_automatic_seeding AS s
         WHERE s.ag_db_id = d.group_database_id AND s.ag_remote_replica_id = r.replica_id AND s.is_source = 1
         ORDER BY s.start_time DESC) AS seeding_failure

@@ -37,9 +37,7 @@ fn comes_to(step: &str) -> Value {
 fn in_service(example: &str) -> (Writer, Timestamp) {
     lab(&["store", NAMESPACE]);
     let backup = json!({ "store": store(None), "logIntervalSeconds": 30 });
-    let joining =
-        json!({ "standin.adds_restored_databases": "1", "standin.restored_copies_join": "1" });
-    apply(&format!("{}  backup: {backup}\n  configuration: {joining}", labelled(example)));
+    apply(&format!("{}  backup: {backup}", labelled(example)));
     wait_for_condition(180, &GROUP, "Ready", "True");
     wait_for_condition(120, &GROUP, "Recoverable", "True");
     let writer = Writer::start();

@@ -160,12 +160,7 @@ fn with_the_readmes_manifest_a_killed_primary_loses_no_row() {
 fn the_admin_of_one_namespace_passes_every_step_of_the_selftest() {
     let folder = Folder::new();
     folder.run("kubectl apply --server-side -f install.yaml");
-    let switches = [
-        "adds_restored_databases",
-        "restored_copies_join",
-        "routes_on_any_address",
-        "seeds_encrypted",
-    ];
+    let switches = ["routes_on_any_address", "seeds_encrypted"];
     let mut tester = Tester::new("canary-release", &switches.map(|name| (name, "1")), true);
     tester.plugin = folder.0.path().join("kubectl-quorate").display().to_string();
     let result = tester.run(&["--like=canary", "--full", "--image=lab.local/sqlservr:next"], 0, 20);

@@ -184,8 +184,7 @@ fn a_group_on_standard_is_tested_as_a_basic_one() {
     let standard = json!({
         "edition": "Standard", "synchronous": { "replicas": 2 }, "configurationOnly": { "replicas": 1 },
     });
-    let joining = [("restored_copies_join", "1"), ("adds_restored_databases", "1")];
-    let tester = Tester::with_spec("canary-basic", &joining, true, standard);
+    let tester = Tester::with_spec("canary-basic", &[], true, standard);
     // The tag of the lab's image names no version, and a paused group reports none.
     let result = tester.run(&["--like=canary", "--full", "--edition=Standard"], 0, 15);
     assert_eq!(result["edition"], "Standard");
@@ -195,7 +194,7 @@ fn a_group_on_standard_is_tested_as_a_basic_one() {
     assert_eq!(steps(&result, "Passed").len(), 9);
 }
 
-/// The stand-in takes the worse way wherever it has a choice, and the cluster has strict policies.
+/// The stand-in has its defaults, and the cluster has strict policies.
 #[test]
 #[ignore = "needs the lab"]
 fn the_full_run_passes_and_notes_each_fallback() {
@@ -204,11 +203,12 @@ fn the_full_run_passes_and_notes_each_fallback() {
     let options =
         ["--like=canary", "--full", "--image=lab.local/sqlservr:next", "--label=team=canary"];
     let result = tester.run(&options, 0, 20);
-    assert_eq!(steps(&result, "Unsupported"), ["LogBackupUpgrade", "Routing", "EncryptedSeeding"]);
-    assert_eq!(steps(&result, "Passed").len(), 12);
+    assert_eq!(steps(&result, "Unsupported"), ["Routing", "EncryptedSeeding"]);
+    assert_eq!(steps(&result, "Passed").len(), 13);
+    assert_eq!(result["assumptions"]["RestoredCopiesJoin"], true);
     assert_eq!(result["version"], "16.0.4255.1");
     assert!(result["assumptions"]["FailoverWithStoppedEndpoint"].is_null(), "no step came by it");
-    for fallback in ["EncryptedDatabaseIsSeeded", "RestoredCopiesJoin", "ListenerRoutes"] {
+    for fallback in ["EncryptedDatabaseIsSeeded", "ListenerRoutes"] {
         assert_eq!(result["assumptions"][fallback], false, "{fallback}");
     }
     tester.assert_empty_bucket();

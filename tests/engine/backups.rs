@@ -39,7 +39,7 @@ pub const BESIDE: &str = "MOVE N'shop' TO N'/var/opt/mssql/data/more.mdf', MOVE 
 /// Makes `orders-1` primary, and waits until its database can be used.
 pub async fn fail_over(instances: &Instances) -> Result<(), String> {
     moved(instances).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.follow(2, 2).await?;
     instances.until(2, |state| state.connected && state.synchronized).await?;
     until_any(instances, 1, "USE [shop]; SELECT 1; USE master;").await
 }

@@ -41,7 +41,7 @@ async fn log_since(instances: &Instances, i: u32, since: Lsn) -> Result<LogFacts
 /// Gives ghost cleanup and Query Store something to do.
 pub async fn write(instances: &Instances, table: &str) -> Result<(), String> {
     let sql = format!(
-        "USE [{SHOP}]; CREATE TABLE dbo.{table} (id int NOT NULL PRIMARY KEY);
+        "USE [{SHOP}]; CREATE TABLE dbo.{table} (id int NOT NULL PRIMARY KEY, n int NULL);
 INSERT INTO dbo.{table} (id) VALUES (1), (2); DELETE FROM dbo.{table} WHERE id = 1;"
     );
     instances.person(0, &sql).await.map(drop).map_err(said)
@@ -50,6 +50,10 @@ INSERT INTO dbo.{table} (id) VALUES (1), (2); DELETE FROM dbo.{table} WHERE id =
 pub async fn idle_commits(instances: &Instances) -> Found {
     write(instances, "early").await?;
     let since = last_commit(instances, 0).await?;
+    // On 2025, the primary may store the statistics that this query makes on a secondary.
+    sleep(Duration::from_secs(5)).await;
+    let read = "SELECT COUNT(*) FROM shop.dbo.early AS a JOIN shop.dbo.early AS b ON a.n = b.n;";
+    instances.person(1, read).await.map_err(said)?;
     sleep(Duration::from_mins(16)).await;
     let has_moved = last_commit(instances, 0).await? != since;
     fail_over(instances).await?;

@@ -54,11 +54,7 @@ pub async fn restore(instances: &Instances, files: &[&str]) -> Result<String, St
     let version = instances.text(source, &tail).await?;
     for i in 0..3 {
         for file in files {
-            if let Some((_, running)) = &instances.standins {
-                let [from, to] =
-                    [source, i].map(|i| running.lock().unwrap()[&i].config().disk.clone());
-                to.write(file, &from.read(file).unwrap().unwrap()).unwrap();
-            }
+            pass_on(instances, file, (source, i));
             let what = if *file == TAIL { "LOG" } else { "DATABASE" };
             let sql = format!("RESTORE {what} [more] FROM DISK = N'{file}' WITH NORECOVERY;");
             instances.person(i, &sql).await.map_err(said)?;
@@ -68,7 +64,15 @@ pub async fn restore(instances: &Instances, files: &[&str]) -> Result<String, St
     Ok(version.unwrap_or_default())
 }
 
-async fn join(instances: &Instances) -> Result<(), String> {
+/// Stand-ins share no folder.
+pub fn pass_on(instances: &Instances, file: &str, (from, to): (u32, u32)) {
+    if let Some((_, running)) = &instances.standins {
+        let [from, to] = [from, to].map(|i| running.lock().unwrap()[&i].config().disk.clone());
+        to.write(file, &from.read(file).unwrap().unwrap()).unwrap();
+    }
+}
+
+pub async fn join(instances: &Instances) -> Result<(), String> {
     for i in [1, 2] {
         instances.seeding(i, false).await?;
     }

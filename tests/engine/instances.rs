@@ -188,9 +188,12 @@ impl Instances {
             let exists = format!(
                 "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = N'{name}')"
             );
-            self.person(i, &format!("IF {exists} DROP AVAILABILITY GROUP [{name}];"))
-                .await
-                .map_err(said)?;
+            let drop = format!("IF {exists} DROP AVAILABILITY GROUP [{name}];");
+            match self.person(i, &drop).await {
+                // Only a primary drops a link. The others lose it with their group.
+                Err(error) if name != LINK => return Err(said(error)),
+                _ => {}
+            }
         }
         sleep(Duration::from_secs(1)).await;
         for name in [SHOP, MORE] {
@@ -450,6 +453,16 @@ WHERE g.name = N'{group}';";
             }
             sleep(LOOK).await;
         }
+    }
+
+    /// Lets a replica follow as the operator does: once to connect, and again to synchronize.
+    pub async fn follow(&self, i: u32, epoch: u64) -> Result<(), String> {
+        self.step(Step::Follow { replica: replica(i), epoch }).await?;
+        self.until(i, |state| state.connected).await?;
+        if self.within(i, Duration::from_secs(1), |state| state.synchronized).await.is_err() {
+            self.step(Step::FollowAgain { replica: replica(i), epoch }).await?;
+        }
+        Ok(())
     }
 
     /// Sends FAILOVER as the operator does.

@@ -43,7 +43,7 @@ pub async fn arrives(instances: &Instances, i: u32, again: &[Step]) -> Result<()
         if instances.count(i, sql).await? > 0 {
             return Ok(());
         }
-        for step in again.iter().filter(|_| second % 30 == 0) {
+        for step in again.iter().filter(|_| second % 30 == 15) {
             // JOIN soon after DROP may fail although it joins.
             let _ = instances.step_of(&stage(), step).await;
         }
@@ -106,7 +106,7 @@ async fn seeded(instances: &Instances) -> Result<(), String> {
     arrives(
         instances,
         1,
-        &[Step::Join { replica: replica(1), holds_data: true }, seeding(false), seeding(true)],
+        &[seeding(false), Step::Join { replica: replica(1), holds_data: true }, seeding(true)],
     )
     .await
 }

@@ -28,7 +28,7 @@ questions! { ABOUT_LOG_BACKUPS;
         "`tails` in `src/policy/decide/upgrade/transport/job.rs`; else no such upgrade gets past \
          Synchronizing" => copy_shows_its_end;
     "Do restored copies join a basic group?" yes,
-        "`restored_copies_join`; else Standard has no staged upgrades" => copies_join_basic;
+        "`restored_copies_join`; else an upgrade on Standard first passes a log backup on" => copies_join_basic;
     "Does the fourth instance, with its own version, have the same built-in logins and roles?" either,
         "`src/policy/decide/upgrade/logins.rs`; else Preflight may name them" => built_in_principals;
 }

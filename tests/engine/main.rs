@@ -29,11 +29,13 @@ mod questions;
 mod regions;
 mod restored;
 mod routing;
+mod seen;
 mod sickness;
 mod single;
 mod standins;
 mod store;
 mod versions;
+mod views;
 
 use backups::ABOUT_BACKUPS;
 use instances::{Given, Instances};
@@ -86,6 +88,7 @@ async fn answers(given: Option<&Given>, words: &[String], older: bool) -> bool {
         questions.splice(0..0, [first::FIRST, imports::ABOUT_IMPORTS]);
         questions.extend([encryption::ABOUT_KEYS, routing::ABOUT_ROUTING, agent::ABOUT_AGENT]);
         questions.extend([log_backups::ABOUT_LOG_BACKUPS, lone::ABOUT_ONE_REPLICA]);
+        questions.extend([views::ABOUT_VIEWS, seen::SEEN_BY_OTHERS]);
     }
     if azure::Container::given().is_none() {
         println!("The questions about Azure are left out, because no container is given.\n");

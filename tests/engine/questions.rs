@@ -38,7 +38,7 @@ pub struct Question {
     /// The answer that Quorate assumes. "either" means that Quorate works with both answers.
     pub assumed: &'static str,
     /// The parts of the operator that depend on the answer, and the switches of the stand-in for it
-    /// (`tests/standin/src/faults.rs`).
+    /// (`tests/standin/src/switches.rs`).
     pub concerns: &'static str,
     pub ask: for<'a> fn(&'a Instances) -> BoxFuture<'a, Found>,
 }
@@ -98,9 +98,8 @@ questions! { QUESTIONS;
         "`src/policy/decide/maintain/membership.rs`, `seeding_again`" => seeding_begins_again;
     "Is the copy of an idle database SYNCHRONIZED again within a minute after its instance \
      restarted?" yes,
-        "`idle_stays_synchronizing`; `docs/guides/failover.md`: else writes wait for a person \
-         when that happens to all secondaries" => idle_copy_returns;
-    "Does Quorate know every commit of a database that is idle for 16 minutes, and then fails \
+        "`idle_stays_synchronizing`; else writes wait when that happens to all secondaries" => idle_copy_returns;
+    "Does Quorate know every commit of a database that is only read for 16 minutes, and then fails \
      over, as SQL Server's own?" yes,
         "`commits_by_itself`; `src/sql/distributed/log.rs`: else upgrades go back with \
          `LateCommit`" => idle_commits;
@@ -145,6 +144,8 @@ questions! { QUESTIONS;
     "Is a configuration-only replica taken OFFLINE, and does it follow again?" yes,
         "`src/policy/decide/maintain/rejoin.rs`: it counts in elections and follows the next primary as \
          others do" => offline_without_data;
+    "Does a group with a configuration-only replica accept a commit quorum of 1?" either,
+        "`commit_quorum_beside_configuration_only`; else the status reports the refusal" => quorum_without_data;
     "Does a suspended copy show reason 5 after its instance has restarted?" either,
         "`src/policy/decide/maintain/suspended.rs`: either is provided for" => reason_after_restart;
     "Does a failover leave a row about a seeding that has no end?" either,
@@ -242,7 +243,7 @@ pub async fn moved(instances: &Instances) -> Result<Duration, String> {
 
 async fn follows_without_offline(instances: &Instances) -> Found {
     let took = moved(instances).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.follow(2, 2).await?;
     let follows = instances
         .within(2, Duration::from_secs(60), |state| state.connected && state.synchronized)
         .await;
@@ -268,7 +269,7 @@ async fn follows_early(instances: &Instances) -> Found {
     if let Ok(time) = follows().await {
         return answer(true, format!("yes, {} after the promotion", seconds(time)));
     }
-    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.follow(2, 2).await?;
     yes_or_no(follows().await.is_ok(), format!("the first one had no effect: {early:?}"))
 }
 
@@ -468,7 +469,7 @@ async fn restarted_primary(instances: &Instances) -> Found {
 async fn reason_after_restart(instances: &Instances) -> Found {
     instances.person(2, "ALTER DATABASE [shop] SET HADR SUSPEND;").await.map_err(said)?;
     restart(instances, 2).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 1 }).await?;
+    instances.follow(2, 1).await?;
     instances.until(2, |state| state.connected).await?;
     let sql = "SELECT MAX(d.suspend_reason_desc) FROM sys.dm_hadr_database_replica_states AS d \
                WHERE d.is_local = 1;";
@@ -479,7 +480,7 @@ async fn reason_after_restart(instances: &Instances) -> Found {
 
 async fn seeding_rows_after_failover(instances: &Instances) -> Found {
     moved(instances).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.follow(2, 2).await?;
     instances.until(2, |state| state.connected && state.synchronized).await?;
     sleep(Duration::from_secs(10)).await;
     let sql = "SELECT MAX(s.current_state) FROM sys.dm_hadr_automatic_seeding AS s WHERE \
@@ -490,7 +491,7 @@ async fn seeding_rows_after_failover(instances: &Instances) -> Found {
 
 async fn idle_copy_returns(instances: &Instances) -> Found {
     restart(instances, 2).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 1 }).await?;
+    instances.follow(2, 1).await?;
     match instances.within(2, Duration::from_secs(60), |state| state.synchronized).await {
         Ok(took) => answer(true, format!("yes, after {}", seconds(took))),
         Err(state) => answer(false, format!("no, after 60 s it is {state:?}")),
@@ -534,14 +535,27 @@ async fn connected_after_start(instances: &Instances) -> Found {
     yes_or_no(took <= Duration::from_secs(20), format!("after {}", seconds(took)))
 }
 
-async fn offline_without_data(instances: &Instances) -> Found {
+/// Makes `orders-2` a configuration-only replica.
+async fn without_data(instances: &Instances) -> Result<(), String> {
     instances.step(Step::RemoveReplica { primary: replica(0), replica: replica(2) }).await?;
     instances.empty(2).await?;
     admit(instances, 2, 1, &[]).await?;
     let mode = Mode::ConfigurationOnly;
     instances.step(Step::AddReplica { primary: replica(0), replica: replica(2), mode }).await?;
     instances.join(2, false).await?;
-    instances.until(2, |state| state.connected).await?;
+    instances.until(2, |state| state.connected).await.map(drop)
+}
+
+async fn quorum_without_data(instances: &Instances) -> Found {
+    without_data(instances).await?;
+    let set =
+        "ALTER AVAILABILITY GROUP [orders] SET (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 1);";
+    let refusal = instances.person(0, set).await.err();
+    answer(true, refusal.map_or_else(|| "yes".into(), |error| format!("no, {error}")))
+}
+
+async fn offline_without_data(instances: &Instances) -> Found {
+    without_data(instances).await?;
     if let Err(error) = instances.try_step(&Step::Offline { replica: replica(2), epoch: 2 }).await {
         return answer(false, format!("no, {error}"));
     }

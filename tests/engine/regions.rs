@@ -212,7 +212,7 @@ async fn joins_after(
         "IF EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.name = N'{LINK}') DROP \
          AVAILABILITY GROUP [{LINK}];"
     );
-    for i in 0..3 {
+    for i in [0, 2] {
         instances.person(i, &drop).await.map_err(said)?;
     }
     instances.person(0, &(insert(1) + &store.backup("LOG"))).await.map_err(said)?;

@@ -6,7 +6,7 @@ use crate::{
     questions::{Found, Question, answer, moved, questions, yes_or_no},
 };
 use futures::FutureExt;
-use quorate::{decide::Step, sql::statement::name::SA};
+use quorate::sql::statement::name::SA;
 use tiberius::{AuthMethod, Client, Config, error::Error};
 use tokio_util::compat::TokioAsyncWriteCompatExt as _;
 
@@ -36,7 +36,7 @@ pub async fn any_address_routes(instances: &Instances) -> Found {
     instances.person(0, ANY_ADDRESS).await.map_err(said)?;
     let before = redirected(instances, 0).await?;
     moved(instances).await?;
-    instances.step(Step::Follow { replica: replica(2), epoch: 2 }).await?;
+    instances.follow(2, 2).await?;
     instances
         .until(2, |state| state.synchronized && state.primary.as_deref() == Some("orders-1"))
         .await?;

@@ -187,8 +187,6 @@ fn options(
             restores_take: (COPY, COPY),
             // Quorate assumes these, although the stand-in's default is the worse answer.
             seeds_encrypted: true,
-            restored_copies_join: true,
-            adds_restored_databases: true,
             routes_on_any_address: true,
             ..Switches::default()
         }),

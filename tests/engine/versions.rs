@@ -2,11 +2,11 @@
 //! others.
 
 use crate::{
-    instances::{Instances, replica, said},
+    instances::{Instances, said},
     questions::{Found, Question, answer, moved, questions},
 };
 use futures::FutureExt;
-use quorate::{decide::Step, model::version::parts};
+use quorate::model::version::parts;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -39,7 +39,7 @@ pub async fn has_older_build(instances: &Instances) -> Result<bool, String> {
 async fn led_by_newer(instances: &Instances) -> Result<String, String> {
     moved(instances).await?;
     sleep(Duration::from_secs(10)).await;
-    instances.step(Step::Follow { replica: replica(0), epoch: 2 }).await?;
+    instances.follow(0, 2).await?;
     instances.until(0, |state| state.connected).await?;
     sleep(Duration::from_secs(30)).await;
     Ok(instances.text(0, COPY).await?.unwrap_or_default())

@@ -46,6 +46,12 @@ impl Offered {
         offered.literals("src", "variable", "QUORATE_");
         offered.paths();
         offered.literals("tests/standin/src", "stand-in", "STANDIN_");
+        let switches = standin::faults::Switches::default()
+            .two_way()
+            .into_iter()
+            .map(|(name, _)| name.to_uppercase())
+            .collect::<Vec<_>>();
+        offered.add("stand-in", switches.iter().map(|name| format!("STANDIN_{name}")));
         offered.literals("tests/standin/src", "stand-in", "MSSQL_");
         offered
     }

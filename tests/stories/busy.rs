@@ -98,27 +98,14 @@ async fn an_idle_database_that_stays_synchronizing_becomes_synchronized() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_status_says_how_an_idle_copy_gets_its_log_while_nobody_can_write() {
-    let stage = Stage::ready(
-        Setup::new(94).idle_log().switch(|switches| switches.idle_stays_synchronizing = true),
-    )
-    .await;
-    assert!(stage.kill("orders-1"));
-    stage.pass(seconds(2)).await;
-    stage
-        .until("back", seconds(30), |stage| {
-            stage.group()["status"]["replicas"][1]["connected"] == true
-        })
-        .await;
-    assert!(stage.kill("orders-2"));
-    stage.pass(seconds(60)).await;
-    let message = stage.message("Available");
-    stage.check(message.contains("0 synchronized secondaries, commit quorum 1"), &message);
-    let (_, statements) =
-        message.split_once("in one batch: ").unwrap_or_else(|| stage.fail(&message));
-    let person = stage.connection("person", "orders-rw.shop.svc").in_master();
-    person.run(statements).await.unwrap();
-    stage.becomes_ready_within(seconds(30)).await;
+async fn idle_copies_that_return_one_after_another_need_no_person() {
+    let setup =
+        Setup::new(94).idle_log().switch(|switches| switches.idle_stays_synchronizing = true);
+    let stage = Stage::ready(setup).await;
+    for pod in ["orders-1", "orders-2"] {
+        assert!(stage.kill(pod));
+        stage.pass(seconds(8)).await;
+    }
     stage.ends_well(seconds(60), vec![]).await;
 }
 

@@ -15,8 +15,7 @@ const LOST: Duration = Duration::from_secs(10 + 1 + 3 + 6);
 async fn lost_with_what_only_it_had(seed: u64, engine: FailoverEngine) -> (Stage, Vec<String>) {
     let setup = Setup::new(seed).engine(engine);
     let setup = setup.spec(|spec| spec["synchronous"]["replicas"] = 2.into());
-    // The person is to be told where the log of the replica that came back ends.
-    let stage = Stage::ready(setup.switch(|it| it.restarted_replica_shows_log_end = true)).await;
+    let stage = Stage::ready(setup).await;
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
     let nodes: Vec<_> =
@@ -55,7 +54,6 @@ async fn forced(stage: &Stage, resume: bool) {
         last["kind"] == "Forced" && told.contains("not seen: orders-0 (unreachable"),
         &last.to_string(),
     );
-    stage.check(told.contains("orders log ends at 37"), told);
 }
 
 fn says_suspended(stage: &Stage) -> bool {

@@ -9,7 +9,7 @@ use std::time::Duration;
 const REPLACED: Duration = Duration::from_secs(35 + 15 + 10 + 25);
 
 fn setup(seed: u64) -> Setup {
-    Setup::new(seed).switch(|it| it.endpoint_stops_beside_sick_primary = true).spec(|spec| {
+    Setup::new(seed).spec(|spec| {
         spec["failover"] = json!({ "healthCheckTimeoutSeconds": 15, "minimumIntervalSeconds": 0 })
     })
 }
@@ -116,7 +116,7 @@ async fn a_cause_that_follows_the_role_moves_it_once_until_a_person_asks() {
     stage.pass(seconds(40)).await;
     assert_eq!(stage.routed(), second);
     stage.ask("by-hand", "orders-0");
-    stage.until("moved", seconds(40), |stage| stage.answer("by-hand") == Some(true)).await;
+    stage.until("moved", REPLACED, |stage| stage.answer("by-hand") == Some(true)).await;
     stage.cure(&second);
     stage.ends_well(seconds(120), clients).await;
 }

@@ -107,6 +107,14 @@ async fn sequence(seed: u64) {
         let spec = json!({ "availabilityGroup": "orders", "mode": "Planned" });
         stage.with(("quorate.dev/v1alpha1", "Failover"), ("shop", "by-hand"), ("spec", spec));
     }
+    // A new primary was lost before its secondary had synchronized. No acknowledged row may go with it.
+    let ready = stage.message("Ready");
+    if let Some((_, rest)) =
+        ready.split_once("quorate force orders --to ").filter(|_| ready.contains("41142"))
+    {
+        let epoch = stage.election()["epoch"].as_u64().unwrap();
+        stage.force("by-force", rest.split(' ').next().unwrap(), epoch, true);
+    }
     stage.ends_well(seconds(420), writers).await;
 }
 

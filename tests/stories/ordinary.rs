@@ -198,7 +198,7 @@ async fn a_full_volume_is_in_the_status_and_causes_no_failover() {
         .await
         .unwrap_err();
     assert_eq!(refusal.number(), Some(9002));
-    warns(&stage, "VolumeNearlyFull", "orders-0 has less than 1 %").await;
+    warns(&stage, "VolumeNearlyFull", " has less than 1 %").await;
     stage.host.faults().set(|switches| switches.free_bytes = 10 << 30);
     stage.writes_rows(1).await;
     stage

@@ -93,7 +93,7 @@ async fn a_clone_runs_no_job_until_a_person_reinstates_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_database_that_is_added_by_hand_ends_no_import() {
-    let setup = imports::joining(imports::importing(objects::setup(8_614)));
+    let setup = imports::importing(objects::setup(8_614));
     let (stage, source) = imports::following(setup).await;
     let add = "CREATE DATABASE tools; BACKUP DATABASE tools TO DISK = N'NUL'; \
                ALTER AVAILABILITY GROUP orders ADD DATABASE tools;";

@@ -14,7 +14,7 @@ use crate::{
         twin::is_address,
     },
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 /// Options that something else sets, or that would break the operator's own sessions.
 const REFUSED: [(&str, &str); 4] = [
@@ -22,6 +22,17 @@ const REFUSED: [(&str, &str); 4] = [
     ("allow updates", "remove it: it makes RECONFIGURE fail"),
     ("hadr enabled", "remove it"),
     ("user options", "use SET in the application's sessions"),
+];
+
+/// Values with which Quorate could not reach an instance any more, not even to set the option back
+/// (SQL Server docs, the pages of these options).
+const LOCKING_OUT: [(&str, RangeInclusive<i64>, &str); 6] = [
+    ("user connections", 1..=i64::MAX, "use 0, and limit connections in the application's pools"),
+    ("max server memory", 1..=1_023, "use at least 1024; the unit is MB"),
+    ("max worker threads", 1..=255, "use 0, or at least 256"),
+    ("min memory per query", 65_537..=i64::MAX, "use at most 65536; the unit is KB"),
+    ("network packet size", 16_384..=i64::MAX, "use at most 16383, the limit with TLS"),
+    ("query governor cost limit", 1..=99, "use 0, or at least 100"),
 ];
 
 pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> ManagedSpec {
@@ -96,6 +107,11 @@ fn settings(validator: &mut Validator, objects: &ServerObjects) -> BTreeMap<Stri
         };
         if let Some((_, remedy)) = REFUSED.iter().find(|(refused, _)| *refused == name) {
             validator.reject(&field, "cannot be set here", *remedy);
+        }
+        let locks_out =
+            LOCKING_OUT.iter().find(|(it, values, _)| *it == name && values.contains(&value));
+        if let Some((.., remedy)) = locks_out {
+            validator.reject(&field, format!("is {value}, which could lock Quorate out"), *remedy);
         }
         validator.require(
             name != "contained database authentication" || value != 0,

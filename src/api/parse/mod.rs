@@ -364,6 +364,9 @@ fn pods(
     }
     let edition =
         spec.configuration_only.as_ref().and_then(|block| block.edition).unwrap_or_default();
+    let configuration = names::configuration(validator, &spec.configuration);
+    let mut by_mode = pods::by_mode(validator, spec);
+    pods::choose_memory(validator, &configuration, &mut by_mode);
     Pods {
         image: image.to_owned(),
         prepare_image: prepare_image.to_owned(),
@@ -374,7 +377,7 @@ fn pods(
             validator,
             spec.collation.as_deref().unwrap_or(DEFAULT_COLLATION),
         ),
-        configuration: names::configuration(validator, &spec.configuration),
+        configuration,
         restart: spec.update.as_ref().and_then(|update| {
             Some(validator.text("spec.update.restart", update.restart.as_ref()?))
         }),
@@ -388,7 +391,7 @@ fn pods(
         tls_names: tls_names(validator, spec),
         labels: metadata.labels,
         annotations: metadata.annotations,
-        by_mode: pods::by_mode(validator, spec),
+        by_mode,
         delete_volumes: spec.storage.deletion_policy.unwrap_or_default() == DeletionPolicy::Delete,
         read_write: services::service(validator, "readWrite", services.read_write),
         read_only: services::service(validator, "readOnly", services.read_only),

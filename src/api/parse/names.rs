@@ -143,12 +143,23 @@ fn is_ours(key: &str) -> bool {
     matches!(section, "hadr" | "eula" | "filelocation")
         || matches!(
             key.as_str(),
-            "memory.memorylimitmb"
-                | "network.tcpport"
-                | "network.ipaddress"
-                | "network.tlscert"
-                | "network.tlskey"
+            "network.tcpport" | "network.ipaddress" | "network.tlscert" | "network.tlskey"
         )
+}
+
+/// The remedy, if the operator could not connect with this setting. It negotiates TLS 1.2 within TDS
+/// 7.4. A list with a typing error is reported with the other mistakes of an update.
+fn locking_out(key: &str, value: &str) -> Option<&'static str> {
+    let mut values = value.split(',').map(str::trim);
+    match key.to_ascii_lowercase().as_str() {
+        "network.tlsprotocols" if values.all(|it| ["1.0", "1.1", "1.3"].contains(&it)) => {
+            Some("add 1.2")
+        }
+        "network.forcestrict" if !["0", "false"].contains(&value.trim()) => {
+            Some("remove it; encryption is required without it as well")
+        }
+        _ => None,
+    }
 }
 
 pub(super) fn configuration(
@@ -186,6 +197,9 @@ pub(super) fn configuration(
         );
         validator.require(!is_ours(key), &field, "is managed by the operator", "remove it");
         let value = validator.text(&field, value);
+        if let Some(remedy) = locking_out(key, &value) {
+            validator.reject(&field, format!("is {value:?}, which would lock Quorate out"), remedy);
+        }
         let clean = value.len() <= 1024 && !value.contains(char::is_control);
         validator.require(
             clean,

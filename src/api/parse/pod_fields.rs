@@ -29,7 +29,7 @@ const VARIABLES: [(&str, &str); 16] = [
     ("MSSQL_LOG_DIR", "use spec.storage.log"),
     ("MSSQL_MASTER_DATA_FILE", "use spec.storage"),
     ("MSSQL_MASTER_LOG_FILE", "use spec.storage"),
-    ("MSSQL_MEMORY_LIMIT_MB", "use spec.resources.limits.memory"),
+    ("MSSQL_MEMORY_LIMIT_MB", "set memory.memorylimitmb in spec.configuration"),
     ("MSSQL_PID", "use spec.edition"),
     ("MSSQL_SA_PASSWORD", "use spec.adminSecret"),
     ("MSSQL_SA_PASSWORD_FILE", "use spec.adminSecret"),

@@ -86,6 +86,7 @@ fn settings(
         log_max_size: log.and_then(|log| log.max_size.clone()),
         resources: json!(resources),
         memory_limit_mib: memory(validator, resources_at, resources),
+        chosen_memory_mib: None,
         pod: template.map(|template| pod(validator, pod_at, template)).unwrap_or_default(),
         require_spread: template.and_then(|pod| pod.require_spread).unwrap_or_default(),
     }
@@ -135,6 +136,30 @@ fn memory(validator: &mut Validator, at: &str, resources: &Resources) -> u64 {
         "set it",
     );
     mib
+}
+
+/// Applies `memory.memorylimitmb` to the replicas that hold data.
+pub(super) fn choose_memory(
+    validator: &mut Validator,
+    configuration: &BTreeMap<String, String>,
+    by_mode: &mut BTreeMap<Mode, PodSettings>,
+) {
+    const KEY: &str = "memory.memorylimitmb";
+    let Some((key, text)) = configuration.iter().find(|(key, _)| key.eq_ignore_ascii_case(KEY))
+    else {
+        return;
+    };
+    let mut with_data: Vec<_> = by_mode.iter_mut().filter(|(mode, _)| mode.holds_data()).collect();
+    let limit = with_data.iter().map(|(_, it)| it.memory_limit_mib).min().unwrap_or_default();
+    let most = limit * 9 / 10;
+    let mib = text.parse().ok().filter(|mib| (MIN_MEMORY_MIB * 4 / 5..=most).contains(mib));
+    validator.require(
+        mib.is_some(),
+        &format!("spec.configuration[{key:?}]"),
+        &format!("must be a number from {} to {most}", MIN_MEMORY_MIB * 4 / 5),
+        "change it, or raise spec.resources.limits.memory",
+    );
+    with_data.iter_mut().for_each(|(_, settings)| settings.chosen_memory_mib = mib);
 }
 
 /// Pod fields in the form that Kubernetes objects need.

@@ -35,7 +35,7 @@ fn the_smallest_spec_becomes_a_group_with_every_default() {
     assert_eq!(names, ["orders-0", "orders-1", "orders-2"]);
     assert_eq!(group.wanted_commit_quorum(), 1);
     assert_eq!(group.pods.admin_secret, ("orders-admin".into(), "password".into()));
-    assert_eq!(group.pods.by_mode[&Mode::Synchronous].server_memory_mib(), 3276);
+    assert_eq!(group.pods.by_mode[&Mode::Synchronous].server_memory_mib(), 2048);
     let effective = effective(&group);
     assert!(effective.required_synchronized_secondaries_to_commit_computed);
     assert_eq!(
@@ -76,6 +76,31 @@ fn every_refusal_names_its_field() {
         ("/spec/acceptEula", json!(false), "spec.acceptEula"),
         ("/spec/image", json!(" "), "spec.image"),
         ("/spec/collation", json!("a'b"), "spec.collation"),
+        (
+            "/spec/configuration",
+            json!({"network.tlsprotocols": 1.3}),
+            r#"spec.configuration["network.tlsprotocols"]"#,
+        ),
+        (
+            "/spec/configuration",
+            json!({"network.forcestrict": 1}),
+            r#"spec.configuration["network.forcestrict"]"#,
+        ),
+        (
+            "/spec/configuration",
+            json!({"memory.memorylimitmb": 4000}),
+            r#"spec.configuration["memory.memorylimitmb"]"#,
+        ),
+        (
+            "/spec/serverObjects",
+            json!({"settings": {"user connections": 5}}),
+            "spec.serverObjects.settings['user connections']",
+        ),
+        (
+            "/spec/serverObjects",
+            json!({"settings": {"max server memory": 128}}),
+            "spec.serverObjects.settings['max server memory']",
+        ),
         ("/spec/asynchronous", json!({"replicas": -1}), "spec.asynchronous.replicas"),
         ("/spec/asynchronous", json!({"replicas": 7}), "spec.synchronous.replicas"),
         ("/spec/configurationOnly", json!({"replicas": 2}), "spec.configurationOnly.replicas"),
@@ -157,6 +182,17 @@ fn every_refusal_about_backups_names_its_field() {
         assert_eq!(fields(with(pointer, value.clone())), [field], "{pointer} = {value}");
     }
     assert!(with("/spec/backup", json!({"store": store(&"x".repeat(109))})).is_ok());
+}
+
+#[test]
+fn sql_server_leaves_room_for_a_seeding_unless_the_spec_sets_its_limit() {
+    let mib = |group: Result<Group, _>| {
+        group.unwrap().pods.by_mode[&Mode::Synchronous].server_memory_mib()
+    };
+    for (limit, server) in [("3Gi", 2_048), ("8Gi", 4_096), ("16Gi", 12_288), ("100Gi", 81_920)] {
+        assert_eq!(mib(with("/spec/resources/limits/memory", limit.into())), server, "{limit}");
+    }
+    assert_eq!(mib(with("/spec/configuration", json!({"memory.memorylimitmb": 3276}))), 3_276);
 }
 
 #[test]

@@ -231,7 +231,7 @@ pub struct AvailabilityGroupSpec {
         Rule::new("self == true")
         .message("spec.acceptEula must be true: read and accept the SQL Server licence terms"))]
     pub accept_eula: bool,
-    /// SQL Server image, such as `mcr.microsoft.com/mssql/server:2022-CU22-ubuntu-22.04`. Use a
+    /// SQL Server image, such as `mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04`. Use a
     /// digest or an immutable tag.
     #[schemars(length(min = 1, max = 512))]
     pub image: String,

@@ -9,6 +9,7 @@
 //! All backups that it takes are ordinary members of production's chain. It keeps nothing but the
 //! reports, so it can be killed and started again at any point.
 
+mod join;
 mod replica;
 mod source;
 
@@ -16,7 +17,7 @@ use super::{error::BackupError, pod::BackupPod};
 use crate::{
     model::{
         DatabaseName,
-        backup::{JobOutcome, JobResult, PodOrder, TransferOrder},
+        backup::{BackupFault, JobOutcome, JobResult, PodOrder, TransferOrder},
         transfer::{Tail, Transfer, TransferMode},
     },
     sql::backup::url,
@@ -67,6 +68,17 @@ pub(super) async fn run(production: &BackupPod, order: &TransferOrder) -> JobOut
     let stage = BackupPod::new(of_stage, production.world.clone());
     let credential =
         url::reading_credential(&stage.order.store, &order.stage, &production.order.group);
+    if transfer.mode == TransferMode::Join {
+        let ended =
+            Box::pin(join::run(&stage, &production.order.group, transfer, &credential)).await;
+        stage.drop_reading_credential(&credential).await;
+        let done =
+            || JobOutcome::Done(JobResult { moment: (stage.world.now)(), ..JobResult::default() });
+        return ended.map_or_else(
+            |error| JobOutcome::Failed(error.problem(BackupFault::RestoreFailed)),
+            |()| done(),
+        );
+    }
     let replicas = order.instances.iter();
     let replicas: Vec<_> =
         replicas.map(|at| StageReplica::new(&stage, at, transfer, &credential)).collect();
@@ -121,7 +133,7 @@ impl TransferJob<'_> {
             let stops_gaining = backups != RoundBackups::None && took >= previous;
             previous = if backups == RoundBackups::None { Duration::MAX } else { took };
             backups = match self.transfer.mode {
-                TransferMode::Follow => pause(FOLLOW_INTERVAL).await,
+                TransferMode::Follow | TransferMode::Join => pause(FOLLOW_INTERVAL).await,
                 _ if moved.is_none() => pause(CATCH_UP_INTERVAL).await,
                 TransferMode::Rehearsal if is_current || stops_gaining => RoundBackups::Tail,
                 TransferMode::Rehearsal => RoundBackups::OfBusyDatabases,

@@ -25,6 +25,7 @@ use crate::{
         lane::{Needs, PlanStep as _},
         observation::{Failing, Work},
         reason::Effect,
+        repetition::Repetition,
         step::RestoredStep,
     },
     k8s,
@@ -65,6 +66,10 @@ impl Executable for Step {
 
     fn title(&self) -> String {
         self.title()
+    }
+
+    fn repetition(&self) -> Repetition {
+        self.repetition()
     }
 
     fn work(&self) -> Option<Work> {
@@ -163,7 +168,7 @@ pub async fn execute(
         writes.announce(Reason::StatementRefused, &message);
     }
 
-    let failing = state.failures.all();
+    let failing = state.failing();
     let is_overtaken = !observation.is_applied() && !failing.iter().any(Failing::is_of_objects);
     if is_overtaken {
         done.changed = true;
@@ -216,6 +221,7 @@ impl Actor<'_> {
         let State { failures, in_flight, .. } = &mut *self.state;
         in_flight.expire();
         in_flight.planned(plan);
+        in_flight.repeats.retain(|repeated| plan.steps().any(|step| step == repeated));
         let running = in_flight.running.iter().map(|running| &running.step);
         let is_electing = plan.reason.has(Effect::Electing) || plan.reason == Reason::Promoted;
         let progress = if is_electing {
@@ -323,7 +329,7 @@ impl Executor for Actor<'_> {
         let is_lost =
             matches!(step, Step::Join { .. }) && self.observation.member(replica).is_none();
         let was_accepted = self.state.in_flight.accepted().any(|accepted| accepted == step);
-        !is_outdated && (is_lost || !was_accepted)
+        !is_outdated && (is_lost || !was_accepted) && self.state.in_flight.repeats.is_due(step)
     }
 
     async fn batches(&mut self, step: &Step) -> Result<(Instances, Vec<Batch>), Error> {

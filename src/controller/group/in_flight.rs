@@ -6,12 +6,11 @@
 //! adds to its observation. All of this is kept in memory only.
 
 use crate::{
-    controller::execute::RunningStep,
+    controller::{execute::RunningStep, runtime::repeats::Repeats},
     decide::{
         Observation, Plan, Step,
-        distributed::LinkStep,
         observation::{Facts, FailoverAnswer, FailoverMemo, LoginRefusal, Probe, QuorumRefused},
-        step::twin::TwinStep,
+        step::Suspension,
         timing::ROLE_CHANGE_TIMEOUT,
     },
     model::{ReplicaName, format::Format},
@@ -39,19 +38,16 @@ fn pause_after(step: &Step) -> Duration {
         Step::Offline { .. }
         | Step::Follow { .. }
         | Step::StartEndpoint { .. }
-        | Step::EndSessions { .. } => Duration::from_secs(3),
+        | Step::EndSessions { .. }
+        | Step::Checkpoint { .. } => Duration::from_secs(3),
+        // The error may come back, each time with a memory dump.
+        Step::Resume { cause: Suspension::Error, .. } => Duration::from_mins(5),
         Step::StopEndpoint { .. } | Step::Resume { .. } => Duration::from_secs(2),
         Step::RestartEndpoint { .. } => Duration::from_secs(20),
         Step::RetryPods(_) => Duration::from_secs(15),
         Step::Cutover { .. } => Duration::from_secs(1),
-        Step::Twin { step, .. }
-            if matches!(**step, TwinStep::Shared(LinkStep::Checkpoint { .. })) =>
-        {
-            Duration::from_secs(1)
-        }
         Step::DropUnfinishedImport { .. } => Duration::from_secs(30),
         Step::FollowEarly { .. } => ROLE_CHANGE_TIMEOUT,
-        Step::Checkpoint { .. } => Duration::from_secs(30),
         // The plan repeats a join while the replica still lacks a database. The pause is long,
         // because seeding that database may take a while.
         Step::Join { .. } | Step::SetSeeding { automatic: false, .. } => Duration::from_secs(60),
@@ -72,6 +68,7 @@ pub struct InFlight {
     pub running: Vec<RunningStep<Step>>,
     /// Recently executed plan steps that must not be repeated yet, each with the time it returned.
     accepted: Vec<(Step, Instant)>,
+    pub repeats: Repeats<Step>,
     /// When a statement of an election last succeeded.
     pub last_election_step: Option<Instant>,
     /// The epoch and the outcome, as far as known, of the last FAILOVER statement.
@@ -219,6 +216,9 @@ impl InFlight {
             answer.is_ok() || refused_for_long || matches!(step, Step::FollowEarly { .. });
         if patient && !pause_after(step).is_zero() {
             self.delay_repetition(step);
+        }
+        if answer.is_ok() {
+            self.repeats.succeeded(step);
         }
         if answer.is_ok() && step.is_of_elections() {
             self.last_election_step = Some(Instant::now());

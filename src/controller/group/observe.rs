@@ -276,7 +276,7 @@ async fn run_readers(shared: &Shared, observed: &mut Observed, state: &mut State
 fn add_history(observation: &mut Observation, state: &mut State) {
     let now = Instant::now();
     state.expansion.report_overdue(observation, &mut state.failures);
-    observation.failing = state.failures.all();
+    observation.failing = state.failing();
     state.in_flight.expire();
     state.timers.time_replicas(observation, now);
     state.in_flight.add_answers(observation, now);

@@ -50,6 +50,11 @@ pub struct State {
 }
 
 impl State {
+    /// The work that keeps failing, or shows no effect.
+    pub fn failing(&self) -> Vec<crate::decide::observation::Failing> {
+        self.failures.all().into_iter().chain(self.in_flight.repeats.without_effect()).collect()
+    }
+
     /// Called when a statement is sent to a replica or returns. Cancels the replica's running
     /// probes, because their results may predate the statement.
     pub fn touched(&mut self, replica: &ReplicaName) {

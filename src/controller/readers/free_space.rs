@@ -13,8 +13,8 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// How often a replica is asked while it waits for a new image.
-const UPDATE_SPACE_READ_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a replica is asked while it waits for a new image, or for room.
+const AWAITED_SPACE_READ_INTERVAL: Duration = Duration::from_secs(10);
 /// How often secondaries are asked while there is much room. They mostly fill like their primary,
 /// and it costs a login.
 const SECONDARY_SPACE_READ_INTERVAL: Duration = Duration::from_mins(5);
@@ -28,6 +28,8 @@ struct ReplicaSpace {
     large_logs: Vec<LargeLog>,
     /// Why the instance does not tell.
     error: Option<String>,
+    /// Whether an error had suspended a copy before this was read.
+    is_of_suspended: bool,
 }
 
 /// What a replica is asked for beside the usual.
@@ -36,6 +38,7 @@ struct SpaceQuestions {
     is_primary: bool,
     log_volume: bool,
     large_logs: bool,
+    is_suspended: bool,
 }
 
 #[derive(Default)]
@@ -57,15 +60,21 @@ impl Reader for FreeSpace {
         self.0.retain(|name, _| observation.replicas.contains_key(name));
         for (name, replica) in &observation.replicas {
             let is_primary = primary.as_ref() == Some(name);
+            let group = replica.facts().and_then(|facts| facts.group.as_ref());
+            let is_suspended =
+                group.is_some_and(|it| it.databases.values().any(|copy| copy.suspended_by_server));
             let interval = match primary {
-                _ if awaits_image(replica) => UPDATE_SPACE_READ_INTERVAL,
+                _ if awaits_image(replica) || is_suspended => AWAITED_SPACE_READ_INTERVAL,
                 None => continue,
                 Some(_) if is_primary || is_short => ROUTINE_READ_INTERVAL,
                 Some(_) => SECONDARY_SPACE_READ_INTERVAL,
             };
             let reader = self.0.entry(name.clone()).or_default();
             let last = reader.get().cloned().unwrap_or_default();
+            let interval =
+                if is_suspended && !last.is_of_suspended { Duration::ZERO } else { interval };
             let asked = SpaceQuestions {
+                is_suspended,
                 is_primary,
                 log_volume: grows(claim::LOG),
                 large_logs: is_primary && (is_short || grows(claim::DATA) || grows(claim::LOG)),
@@ -87,6 +96,8 @@ impl Reader for FreeSpace {
                 of_update =
                     space.error.clone().or(space.system.is_none().then(unknown)).or(of_update);
             }
+            let fullest = space.fullest.filter(|_| is_suspended && space.is_of_suspended);
+            observation.space.of_suspended.extend(fullest.map(|volume| (name.clone(), volume)));
             if is_primary {
                 of_primary.clone_from(&space.error);
                 observation.space.large_logs.clone_from(&space.large_logs);
@@ -141,10 +152,12 @@ async fn ask(
                 log: volume(2).filter(|_| asked.log_volume),
                 large_logs: logs.map(|rows| space::read_large_logs(rows)).unwrap_or_default(),
                 error: None,
+                is_of_suspended: asked.is_suspended,
             })
         }
         Err(error) if is_refusal(&error) => {
-            Some(ReplicaSpace { error: Some(format!("{replica}: {error}")), ..last })
+            let error = Some(format!("{replica}: {error}"));
+            Some(ReplicaSpace { error, is_of_suspended: asked.is_suspended, ..last })
         }
         Err(_) => None,
     }

@@ -7,6 +7,7 @@ pub mod keys;
 pub mod mailbox;
 pub mod packed;
 pub mod reconcile_limit;
+pub mod repeats;
 pub mod requeue;
 pub mod secret_read_limit;
 pub mod step;

@@ -1,7 +1,7 @@
 //! What the steps of groups and of upgrades have in common.
 
 use crate::{
-    decide::{lane::PlanStep, observation::Work},
+    decide::{lane::PlanStep, observation::Work, repetition::Repetition},
     model::ReplicaName,
 };
 use std::time::Duration;
@@ -17,6 +17,7 @@ pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
     fn title(&self) -> String;
     /// The replica whose instance executes the step. `None`: it is a step in Kubernetes.
     fn instance(&self) -> Option<&ReplicaName>;
+    fn repetition(&self) -> Repetition;
     /// How long a pass waits for the answer of the instance.
     fn timeout(&self) -> Duration {
         STEP_WAIT_TIMEOUT

@@ -6,7 +6,7 @@ use crate::{
     api::RollingUpgrade,
     controller::{
         connect::instances::Instances,
-        execute::{self, Ended, Executor, RunningStep, StepResult, late_answers},
+        execute::{self, Ended, Executor, RunningStep, StepPosition, StepResult, late_answers},
         group::status::stored::upgrade_of,
         runtime::{
             failures::{BACKOFF_THRESHOLD, GroupProgress},
@@ -18,6 +18,7 @@ use crate::{
         distributed::LinkStep,
         observation::Work,
         reason::Severity,
+        repetition::Repetition,
         step::RestoredStep,
         upgrade::{Action, Plan, Reason},
     },
@@ -44,6 +45,13 @@ impl Executable for Action {
 
     fn title(&self) -> String {
         self.title()
+    }
+
+    fn repetition(&self) -> Repetition {
+        match self {
+            Self::Sql(_, step) => step.repetition(),
+            _ => Repetition::AtOnce,
+        }
     }
 
     fn instance(&self) -> Option<&ReplicaName> {
@@ -120,6 +128,9 @@ fn after_statement(
     step: &Action,
     answer: &Result<(), Error>,
 ) {
+    if answer.is_ok() {
+        state.repeats.succeeded(step);
+    }
     if let Some(message) = state.failures.new_refusal(step, answer) {
         shared.announce(object, false, Reason::StatementRefused, &message);
     }
@@ -150,6 +161,10 @@ impl Executor for UpgradeActor<'_> {
 
     fn is_backing_off(&self, step: &Action) -> bool {
         may_back_off(step) && self.state.failures.is_backing_off(step, BACKOFF_THRESHOLD)
+    }
+
+    fn is_due(&self, step: &Action, _position: StepPosition) -> bool {
+        self.state.repeats.is_due(step)
     }
 
     async fn batches(&mut self, step: &Action) -> Result<(Instances, Vec<sql::Batch>), Error> {
@@ -197,6 +212,7 @@ impl UpgradeActor<'_> {
     /// Takes the steps of a plan.
     pub async fn execute(mut self, plan: &Plan) -> PlanResult {
         self.state.failures.retain(plan.steps(), GroupProgress::Healthy);
+        self.state.repeats.retain(|repeated| plan.steps().any(|step| step == repeated));
         let shared = self.shared;
         execute::execute(plan, &mut self, &shared.health, &shared.permits).await
     }

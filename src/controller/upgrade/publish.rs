@@ -42,7 +42,8 @@ pub async fn report(
         shared.announce(object, warns, plan.reason, &plan.message.to_string());
     }
     let record = spec::record_of(object).ok().flatten();
-    let failing = warnings::failing(&state.failures.all()).map(|why| why.to_string());
+    let failing = state.failures.all().into_iter().chain(state.repeats.without_effect());
+    let failing = warnings::failing(&Vec::from_iter(failing)).map(|why| why.to_string());
     let besides: Vec<_> = spec_error.into_iter().chain(failing.as_deref()).collect();
     let writers_wait = record.as_ref().is_some_and(|record| record.step.is_read_only());
     if !writers_wait || state.written_at.is_none_or(|at| at.elapsed() >= READ_ONLY_STATUS_INTERVAL)

@@ -20,6 +20,7 @@ pub struct UpgradeState {
     /// Batches that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Action>>,
     pub failures: Failures,
+    pub repeats: crate::controller::runtime::repeats::Repeats<Action>,
     pub last_status: Option<RollingUpgradeStatus>,
     pub written_at: Option<Instant>,
     pub errors: ErrorEvents,

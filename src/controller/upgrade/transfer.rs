@@ -20,6 +20,8 @@ use tokio::time::Instant;
 
 /// The reports say how far the Job is, so its own state may be this old.
 const JOB_READ_INTERVAL: Duration = Duration::from_secs(2);
+/// The Job for refused copies writes no reports, and writers wait for its end.
+const JOIN_JOB_READ_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub struct TransferObserver {
@@ -55,8 +57,12 @@ impl TransferObserver {
             observation.stage.found.as_ref().is_none_or(|stage| stage.why_down().is_some());
         self.stage_down_since = is_down.then(|| self.stage_down_since.unwrap_or_else(Instant::now));
         let stage_down_for = self.stage_down_since.map(|since| since.elapsed()).unwrap_or_default();
-        let needs_job = !step.is_read_only() || step <= UpgradeStep::Synchronizing;
-        if needs_job && self.read_at.is_none_or(|at| at.elapsed() >= JOB_READ_INTERVAL) {
+        let needs_job = !step.is_read_only() || step <= UpgradeStep::Terminating;
+        let interval = match step {
+            UpgradeStep::Terminating => JOIN_JOB_READ_INTERVAL,
+            _ => JOB_READ_INTERVAL,
+        };
+        if needs_job && self.read_at.is_none_or(|at| at.elapsed() >= interval) {
             let desired = &observation.desired;
             let job = shared.kube.job(&desired.namespace, &job_name(desired), &desired.uid).await;
             let found = job.map(|job| id_and_state(job, &shared.prepare_image));

@@ -30,6 +30,7 @@ pub mod progress;
 pub mod proof;
 pub mod reason;
 mod record_restore;
+pub mod repetition;
 pub mod report;
 mod restored_step;
 mod reverted;

@@ -1,7 +1,10 @@
 //! The steps that turn restored copies into the databases of a group: the primary recovers its copy
 //! and adds it, and the secondaries join theirs. Restores, imports and stages all use them.
 
-use crate::{decide::proof::Proof, model::DatabaseName};
+use crate::{
+    decide::{proof::Proof, repetition::Repetition},
+    model::DatabaseName,
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -22,8 +25,6 @@ pub enum RestoredStep {
     AddRestored { backs_up_first: bool },
     /// `SET HADR AVAILABILITY GROUP`, on a secondary.
     JoinRestored,
-    /// `CHECKPOINT` on the primary, so that idle copies become synchronized.
-    CheckpointRestored,
     /// `DROP DATABASE`.
     DropRestored(Proof),
 }
@@ -36,8 +37,14 @@ impl RestoredStep {
                 format!("adding database {database} to the availability group")
             }
             Self::JoinRestored => format!("joining the restored copy of {database}"),
-            Self::CheckpointRestored => format!("CHECKPOINT in database {database}"),
             Self::DropRestored(_) => format!("dropping the restored copy of {database}"),
+        }
+    }
+
+    pub const fn repetition(&self) -> Repetition {
+        match self {
+            Self::AddRestored { .. } | Self::JoinRestored => Repetition::UntilSeen,
+            Self::RecoverRestored { .. } | Self::DropRestored(_) => Repetition::AtOnce,
         }
     }
 

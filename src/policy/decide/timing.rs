@@ -48,6 +48,9 @@ pub const NODE_LOSS_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a replica may follow the primary without getting or synchronizing a copy. Then the
 /// operator helps.
 pub const INCOMPLETE_COPY_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a copy may await log before the operator writes some. A CHECKPOINT of a busy database
+/// takes time, and a client's commit does as well.
+pub const CHECKPOINT_DELAY: Duration = Duration::from_secs(1);
 /// How long a restarted former primary waits before it connects to a new primary. If it connects
 /// earlier, SQL Server may refuse it for minutes (error 41104, observed on SQL Server 2025).
 pub const NEW_PRIMARY_GRACE_PERIOD: Duration = Duration::from_secs(30);

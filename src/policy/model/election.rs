@@ -88,6 +88,12 @@ pub struct WrittenElection {
     /// because a forced failover may have left commits there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub resumable: Vec<String>,
+    /// Secondaries whose databases Quorate has suspended for a restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub suspended: Vec<String>,
+    /// The copies that seedings have begun to make, by replica and database.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub partial_copies: BTreeMap<String, BTreeMap<String, PartialCopy>>,
     /// Whether the candidate's mirroring endpoint is started before FAILOVER, because SQL Server
     /// refused FAILOVER while it was stopped.
     #[serde(default)]
@@ -253,4 +259,16 @@ impl Process {
             None => self.started.abs_diff(started) <= 1_000,
         }
     }
+}
+
+/// A copy that a seeding has begun to make.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct PartialCopy {
+    /// How often one was begun.
+    pub tries: u32,
+    /// Whether the last one was not seen dropped yet.
+    pub is_there: bool,
+    /// The generation of the spec when a seeding was last seen to fill it.
+    pub generation: i64,
 }

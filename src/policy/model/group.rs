@@ -403,6 +403,9 @@ pub struct PodSettings {
     pub resources: serde_json::Value,
     /// `limits.memory` in MiB. `MSSQL_MEMORY_LIMIT_MB` is derived from it.
     pub memory_limit_mib: u64,
+    /// `memory.memorylimitmb` of `spec.configuration`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen_memory_mib: Option<u64>,
     /// Fields of the pod that the operator passes on without reading them: labels, annotations,
     /// nodeSelector, tolerations, affinity and others.
     pub pod: serde_json::Map<String, serde_json::Value>,
@@ -423,10 +426,21 @@ impl PodSettings {
         self.pod.get(field).and_then(|value| value.as_array()).into_iter().flatten().cloned()
     }
 
-    /// The value of `MSSQL_MEMORY_LIMIT_MB`: four fifths of the container's limit. SQL Server takes
-    /// the same share of a machine by default.
+    /// The value of `MSSQL_MEMORY_LIMIT_MB`. A seeding takes memory beyond that limit, so up to half
+    /// of the container's limit is left, and at least a fifth (docs/guides/sizing.md).
     pub fn server_memory_mib(&self) -> u64 {
-        self.memory_limit_mib * 4 / 5
+        const ROOM_MIB: u64 = 4_096;
+        const LEAST_MIB: u64 = 2_048;
+        let limit = self.memory_limit_mib;
+        let usual = limit.saturating_sub(ROOM_MIB).max(limit / 2).max(LEAST_MIB).min(limit * 4 / 5);
+        self.chosen_memory_mib.unwrap_or(usual)
+    }
+
+    /// The CPU limit in whole processors, rounded up.
+    pub fn processors(&self) -> Option<u64> {
+        let limit = self.resources.get("limits")?.get("cpu")?;
+        let text = limit.as_str().map_or_else(|| limit.to_string(), String::from);
+        Some(super::quantity::parse(&text)?.ceil() as u64)
     }
 }
 

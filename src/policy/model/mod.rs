@@ -14,6 +14,7 @@ pub mod format;
 pub mod group;
 pub mod group_role;
 pub mod hibernation;
+pub mod image;
 pub mod import;
 pub mod line;
 pub mod log_space;

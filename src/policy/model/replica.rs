@@ -85,3 +85,12 @@ pub const SYNCHRONIZED: &str = "SYNCHRONIZED";
 /// `synchronization_state_desc` of a copy that is catching up, or that belongs to an asynchronous
 /// replica.
 pub const SYNCHRONIZING: &str = "SYNCHRONIZING";
+
+/// Whether a synchronous copy in this state, with so many KiB unsent, may need a write to become
+/// SYNCHRONIZED. The copy of an idle database does, in a group and behind a distributed AG
+/// (observed on SQL Server 2022 and 2025).
+pub fn awaits_log(state: &str, send_queue: i64) -> bool {
+    /// A queue that nothing refreshes may keep showing the last block.
+    const MAX_IDLE_QUEUE_KIB: i64 = 64;
+    state == SYNCHRONIZING && send_queue <= MAX_IDLE_QUEUE_KIB
+}

@@ -46,6 +46,9 @@ pub enum TransferMode {
     /// The same, but take the tail only behind the fence and the barrier. No data backup is
     /// restored.
     Cutover,
+    /// SQL Server has refused the copies: back up the log of the recovered ones, and restore it on
+    /// the others.
+    Join,
 }
 
 /// What the Job says about one copy. It is part of that database's row on the stage's instance, and

@@ -32,9 +32,7 @@ pub fn backup(
     bytes: u64,
     certificate: Option<&str>,
 ) -> String {
-    let encryption = certificate.map_or_else(String::new, |name| {
-        format!("ENCRYPTION (ALGORITHM = AES_256, SERVER CERTIFICATE = {}), ", bracket(name))
-    });
+    let encryption = encryption(certificate);
     let (what, how) = match kind {
         BackupKind::Full => ("DATABASE", ""),
         BackupKind::Differential => ("DATABASE", "DIFFERENTIAL, "),
@@ -66,6 +64,32 @@ ORDER BY s.backup_set_id DESC;",
         devices = media.devices(),
         options = media.backup_options(bytes),
         first = literal(media.urls.first().map_or("", String::as_str)),
+    )
+}
+
+fn encryption(certificate: Option<&str>) -> String {
+    certificate.map_or_else(String::new, |name| {
+        format!("ENCRYPTION (ALGORITHM = AES_256, SERVER CERTIFICATE = {}), ", bracket(name))
+    })
+}
+
+/// Backs up the log of a database that was just recovered. It first leaves the group `leaves`,
+/// because a commit quorum closes a database that has no copies (error 988).
+pub fn log_for_join(
+    leaves: Option<&GroupName>,
+    database: &DatabaseName,
+    media: &Media,
+    certificate: Option<&str>,
+) -> String {
+    let quoted = database.quoted();
+    let leave = leaves.map_or_else(String::new, |group| {
+        format!("ALTER AVAILABILITY GROUP {} REMOVE DATABASE {quoted};\n", group.quoted())
+    });
+    format!(
+        "{leave}BACKUP LOG {quoted} TO {}\n    WITH CHECKSUM, COMPRESSION, {}{};",
+        media.devices(),
+        encryption(certificate),
+        media.backup_options(0)
     )
 }
 

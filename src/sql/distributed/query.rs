@@ -103,7 +103,7 @@ WHERE p.name LIKE N'{}%';",
 fn groups_batch(group: &str) -> String {
     format!(
         "\
-SELECT g.name, CAST(g.is_distributed AS int) AS is_distributed,
+SELECT g.name, CAST(g.is_distributed AS int) AS is_distributed, CAST(rs.is_local AS int) AS is_local,
        CAST(rs.role AS int) AS role, CAST(rs.connected_state AS int) AS connected_state
 FROM sys.availability_groups AS g
 LEFT JOIN sys.dm_hadr_availability_replica_states AS rs ON rs.group_id = g.group_id AND rs.is_local = 1

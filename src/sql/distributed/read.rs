@@ -96,13 +96,18 @@ fn read_groups(facts: &mut LinkProbe, own: &GroupName, rows: &[Row]) -> Result<(
         // A member for which SQL Server shows no role yet counts as RESOLVING.
         let role = row.role()?.unwrap_or(Role::Resolving);
         let connected = row.is_set("connected_state")?;
-        if row.is_set("is_distributed")? {
+        if row.is_set("is_distributed")? && !row.is_set("is_local")? {
+            facts.listed_links.insert(name);
+        } else if row.is_set("is_distributed")? {
             let link =
                 LinkFacts { role, connected, members: BTreeMap::new(), databases: BTreeMap::new() };
             facts.links.insert(name, link);
         } else if name == *own {
             facts.group = Some(LinkedGroup { role, connected, members: BTreeMap::new() });
         }
+    }
+    if !facts.leads() {
+        facts.listed_links.extend(std::mem::take(&mut facts.links).into_keys());
     }
     Ok(())
 }
@@ -116,6 +121,8 @@ fn read_members(facts: &mut LinkProbe, rows: &[Row]) -> Result<(), String> {
         if let Some(link) = facts.links.get_mut(&group) {
             let Ok(name) = GroupName::new(name) else { continue };
             link.members.insert(name, LinkMember { mode, connected });
+        } else if facts.listed_links.contains(&group) {
+            continue;
         } else if let (Some(group), Ok(name)) = (&mut facts.group, ReplicaName::new(name)) {
             let connected = connected == Some(true);
             let member = LinkedReplica { mode, connected, databases: BTreeMap::new() };

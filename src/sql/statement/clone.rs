@@ -59,10 +59,7 @@ pub(super) fn leave_original(
         store_settled(record, context),
         guarded(&[
             note(group, "follows = NULL, promoted = NULL, offline = NULL"),
-            drop_all(
-                "AVAILABILITY GROUP",
-                "sys.availability_groups AS o WHERE o.is_distributed = 1",
-            ),
+            super::role::drop_links(group),
             format!("ALTER AVAILABILITY GROUP {} OFFLINE;", group.quoted()),
             format!("DROP AVAILABILITY GROUP {};", group.quoted()),
         ]),

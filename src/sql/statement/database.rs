@@ -4,11 +4,12 @@ use super::{
     Batch, Context, RunAs, Unbuildable, backup_login,
     operator_logins::{self, user},
     owner,
-    role::{epoch_not_newer, locked},
+    role::{epoch_not_newer, is_here, locked},
 };
 use crate::{
+    decide::step::Suspension,
     model::{
-        DatabaseName, LoginName,
+        DatabaseName, LoginName, Role,
         backup::LOGIN,
         group::unwanted_roles,
         name::{bracket, literal},
@@ -39,26 +40,45 @@ pub(super) fn add(database: &DatabaseName, context: &Context<'_>) -> Vec<Batch> 
     vec![owner, chain(database), Batch::new(RunAs::Admin, add).within(60)]
 }
 
-/// Checks the epoch, then sends SET HADR RESUME if a forced failover left the copy suspended
-/// (reason 1), or for any other reason than that and a person (0). It runs as the
-/// administrator, because no other login of the operator can be a user of a database that cannot be
-/// opened.
+/// Checks the epoch, then sends SET HADR SUSPEND on a secondary.
+pub(super) fn suspend(database: &DatabaseName, epoch: u64, context: &Context<'_>) -> Batch {
+    move_data(database, ("ds.is_suspended = 0", "SUSPEND"), epoch, context)
+}
+
+/// Checks the epoch, then sends SET HADR RESUME. Reason 0 is a statement, 1 a forced failover, and
+/// 5 whatever came before a restart.
 pub(super) fn resume(
     database: &DatabaseName,
     epoch: u64,
-    left_behind: bool,
+    cause: Suspension,
     context: &Context<'_>,
 ) -> Batch {
-    let reason = match left_behind {
-        true => "ds.suspend_reason = 1",
-        false => "ds.is_suspended = 1 AND ISNULL(ds.suspend_reason, 5) > 1",
+    let reason = match cause {
+        Suspension::LeftBehind => "ds.suspend_reason = 1",
+        Suspension::Own => "ds.suspend_reason = 0",
+        Suspension::Restart | Suspension::Error => {
+            "ds.is_suspended = 1 AND ISNULL(ds.suspend_reason, 5) > 1"
+        }
     };
+    move_data(database, (reason, "RESUME"), epoch, context)
+}
+
+/// It runs as the administrator, because no other login of the operator can be a user of a database
+/// that cannot be opened.
+fn move_data(
+    database: &DatabaseName,
+    (condition, verb): (&str, &str),
+    epoch: u64,
+    context: &Context<'_>,
+) -> Batch {
+    let group = &context.group.name;
     let lines = [
-        epoch_not_newer(&context.group.name, epoch),
+        epoch_not_newer(group, epoch),
         format!(
-            "IF EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds WHERE ds.is_local \
-             = 1 AND ds.is_primary_replica = 0 AND {reason} AND ds.database_id = \
-             DB_ID({}))\n\x20   ALTER DATABASE {} SET HADR RESUME;",
+            "IF {}\n    AND EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds WHERE \
+             ds.is_local = 1 AND {condition} AND ds.database_id = DB_ID({}))\n    ALTER DATABASE {} \
+             SET HADR {verb};",
+            is_here(group, &format!("rs.role = {}", Role::Secondary.number())),
             database.literal(),
             database.quoted()
         ),

@@ -121,7 +121,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
             one(role::start_endpoint(replica, *epoch, deny, context))
         }
         Step::FollowEarly { epoch, .. } => one(role::follow_early(*epoch, context)),
-        Step::Follow { epoch, .. } => one(role::follow(*epoch, context)),
+        Step::Follow { epoch, .. } | Step::FollowAgain { epoch, .. } => {
+            one(role::follow(*epoch, context))
+        }
         Step::Leave { epoch, primary, .. } => one(role::leave(*epoch, primary, context)),
         Step::Failover { replica, epoch, number, force, start_endpoint_without } => {
             one(role::failover(
@@ -153,8 +155,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::DisableSa { .. } => one(setup::disable_sa()),
         Step::AllowContained { .. } => one(Batch::new(RunAs::Admin, ALLOW_CONTAINED.to_string())),
         Step::Checkpoint { database, .. } => one(database::checkpoint(database)),
-        Step::Resume { database, epoch, left_behind, .. } => {
-            one(database::resume(database, *epoch, *left_behind, context))
+        Step::Suspend { database, epoch, .. } => one(database::suspend(database, *epoch, context)),
+        Step::Resume { database, epoch, cause, .. } => {
+            one(database::resume(database, *epoch, *cause, context))
         }
         Step::EnsureLogin { login, sid, .. } => {
             one(database::ensure_login(login, sid.as_deref(), context)?)

@@ -29,6 +29,20 @@ const ENDPOINT_CHANGE_TIMEOUT_SECONDS: u64 = 15;
 const PROCESS: &str = "DECLARE @process bigint = (SELECT i.sqlserver_start_time_ms_ticks FROM \
                        sys.dm_os_sys_info AS i);";
 
+/// Drops the links that an instance lists, before it drops their member group. A replica that is
+/// not primary was observed to refuse that (15151), and to lose the names with the member.
+pub(super) fn drop_links(member: &GroupName) -> String {
+    format!(
+        "\
+DECLARE @links nvarchar(max) = (
+    SELECT STRING_AGG(CAST(N'BEGIN TRY DROP AVAILABILITY GROUP ' + QUOTENAME(o.name) + N'; END TRY BEGIN CATCH END CATCH;' AS nvarchar(max)), N' ')
+    FROM sys.availability_groups AS o WHERE o.is_distributed = 1
+        AND EXISTS (SELECT 1 FROM sys.availability_replicas AS r WHERE r.group_id = o.group_id AND r.replica_server_name = {}));
+IF @links IS NOT NULL EXEC (@links);",
+        member.literal()
+    )
+}
+
 /// Stores the epoch, unless a newer one is stored.
 pub(super) fn store(epoch: u64, context: &Context<'_>) -> Batch {
     locked(RunAs::Act, &[store_epoch(&context.group.name, epoch)])
@@ -115,21 +129,15 @@ pub(super) fn follow_early(epoch: u64, context: &Context<'_>) -> Batch {
 }
 
 /// Checks epoch, role and connection, then sends OFFLINE and DROP AVAILABILITY GROUP. The replica
-/// loses its copy of the configuration and keeps its databases. Its copies of the group's links go
-/// first, and come back when it joins.
+/// loses its copy of the configuration and keeps its databases.
 pub(super) fn leave(epoch: u64, primary: &ReplicaName, context: &Context<'_>) -> Batch {
     let group = &context.group.name;
     let serves = format!("rs.role = {}", Role::Primary.number());
-    let links = format!(
-        "sys.availability_groups AS o JOIN sys.availability_replicas AS r ON r.group_id = o.group_id
-    WHERE o.is_distributed = 1 AND r.replica_server_name = {}",
-        group.literal()
-    );
     let lines = [
         epoch_not_newer(group, epoch),
         refuse_if(&is_here(group, &serves), guard::CHANGED, "it is primary"),
         not_connected_to(group, primary),
-        drop_all("AVAILABILITY GROUP", &links),
+        drop_links(group),
         format!("ALTER AVAILABILITY GROUP {} OFFLINE;", group.quoted()),
         format!("DROP AVAILABILITY GROUP {};", group.quoted()),
     ];

@@ -29,6 +29,7 @@ pub(super) fn provision(
     let text = [
         "SET XACT_ABORT ON;".to_string(),
         migration::refuse_too_new(),
+        limit_parallelism(replica, context),
         "IF OBJECT_ID(N'master.dbo.quorate') IS NULL\n    CREATE TABLE master.dbo.quorate (name \
          sysname NOT NULL PRIMARY KEY, epoch bigint NOT NULL, settled nvarchar(max) NULL, \
          passwords nvarchar(max) NULL);"
@@ -45,9 +46,32 @@ pub(super) fn provision(
         ),
         endpoint(&certificate),
         migration::since(Format::FIRST.number, context)?,
-    ]
-    .join("\n");
+    ];
+    let text = Vec::from_iter(text.into_iter().filter(|line| !line.is_empty())).join("\n");
     Ok(Batch::new(RunAs::Admin, text).within(30))
+}
+
+/// SQL Server uses every processor of its node, whatever the CPU limit is (SQL Server docs, "Control
+/// group v2 support"), so one parallel query could get the container throttled. A new instance
+/// therefore starts with a limit, which people may change.
+fn limit_parallelism(replica: &ReplicaName, context: &Context<'_>) -> String {
+    /// What Microsoft recommends at most for one NUMA node.
+    const MAX_PARALLELISM: u64 = 8;
+    let group = context.group;
+    let settings = group.replicas.get(replica).and_then(|mode| group.pods.by_mode.get(mode));
+    let Some(processors) = settings.and_then(|it| it.processors()) else { return String::new() };
+    format!(
+        "\
+IF OBJECT_ID(N'master.dbo.quorate') IS NULL
+BEGIN
+    EXEC sys.sp_configure N'show advanced options', 1;
+    RECONFIGURE;
+    EXEC sys.sp_configure N'max degree of parallelism', {};
+    EXEC sys.sp_configure N'show advanced options', 0;
+    RECONFIGURE;
+END;",
+        processors.clamp(1, MAX_PARALLELISM)
+    )
 }
 
 /// The certificate outlives the volume that holds it. START_DATE lies in the past because clocks

@@ -89,7 +89,6 @@ fn a_cutover_touches_only_marked_copies() {
         RecoverRestored { keep_cdc: true, enable_broker: true },
         AddRestored { backs_up_first: true },
         JoinRestored,
-        CheckpointRestored,
         DropRestored(distributed::tests::proof(&database)),
     ];
     let steps = steps.map(|step| Step::Cutover {
@@ -393,7 +392,8 @@ fn a_forced_failover_has_the_same_guards_and_another_verb() {
 fn only_what_a_forced_failover_left_behind_is_resumed() {
     let replica = replica("orders-1");
     let database = DatabaseName::new("ord]ers").unwrap();
-    insta::assert_snapshot!(text(&Step::Resume { replica, database, epoch: 7, left_behind: true }));
+    let cause = crate::decide::step::Suspension::LeftBehind;
+    insta::assert_snapshot!(text(&Step::Resume { replica, database, epoch: 7, cause }));
 }
 
 #[test]

@@ -23,25 +23,27 @@ impl World {
             LinkStep::TrustPartner { partner, .. } => {
                 self.trusts(side, ordinal).insert(key_of(partner));
             }
-            LinkStep::CreateLink { .. } | LinkStep::JoinLink { .. } => {
+            LinkStep::CreateLink { link, .. } | LinkStep::JoinLink { link, .. } => {
                 if !leads {
                     return false;
                 }
-                self.sides[side].nodes.iter_mut().for_each(|node| node.link = true);
+                self.sides[side].link = Some(link.clone());
                 if matches!(step, LinkStep::JoinLink { .. }) {
                     self.seeding = Some(5_000);
                 }
             }
             LinkStep::SetLinkMode { .. } => self.sides[side].synchronous = leads,
+            LinkStep::DropLink { link, .. }
+                if !leads || self.sides[side].link.as_ref() != Some(link) => {}
             LinkStep::DropLink { as_what: DropAs::Leading, .. } => {
-                if !leads || (side == STAGE && !self.promoted) {
+                if side == STAGE && !self.promoted {
                     return false;
                 }
-                self.sides[side].nodes[ordinal].link = false;
+                self.sides[side].link = None;
             }
             LinkStep::DropLink { as_what, .. } => {
                 if *as_what == DropAs::Abandoned {
-                    if !leads || side != STAGE || self.promoted {
+                    if side != STAGE || self.promoted {
                         return false;
                     }
                     if self.has_databases(STAGE) {
@@ -51,7 +53,7 @@ impl World {
                         self.seeding = None;
                     }
                 }
-                self.sides[side].nodes[ordinal].link = false;
+                self.sides[side].link = None;
             }
             LinkStep::Discard { mark, .. } => return self.discard(side, ordinal, mark.as_ref()),
             LinkStep::Promote { .. } => return leads && side == STAGE && self.promote(),
@@ -92,7 +94,7 @@ impl World {
 
     /// SQL Server refuses the promotion while production still leads the link and is connected.
     fn promote(&mut self) -> bool {
-        if self.sides[PRODUCTION].nodes[self.sides[PRODUCTION].primary].link {
+        if self.has_link(PRODUCTION) {
             return false;
         }
         (self.sides[STAGE].writable, self.sides[STAGE].suspended) = (true, true);
@@ -137,7 +139,7 @@ impl World {
             }
             None => stage.restoring.is_some_and(|all| all || !leads),
         };
-        if side == PRODUCTION || !may || stage.nodes[ordinal].link {
+        if side == PRODUCTION || !may || stage.link.is_some() {
             return false;
         }
         stage.restoring = stage.restoring.or(Some(false));

@@ -151,7 +151,7 @@ impl World {
                     .map(|other| (replica(side, other), self.member(side, other)))
                     .collect(),
             }),
-            links: if node.link { self.link(side) } else { BTreeMap::new() },
+            links: if leads { self.link(side) } else { BTreeMap::new() },
             databases: if there {
                 BTreeMap::from([(database(), database_facts)])
             } else {
@@ -241,7 +241,7 @@ impl World {
                 .collect(),
             databases: remote.into_iter().collect(),
         };
-        BTreeMap::from([(quorate_policy::decide::distributed::link_name("u"), facts)])
+        self.sides[side].link.iter().map(|name| (name.clone(), facts.clone())).collect()
     }
 }
 

@@ -33,7 +33,6 @@ pub const STAGE: usize = 1;
 #[derive(Clone, Default)]
 pub struct Node {
     pub up: bool,
-    pub link: bool,
     pub trusts: BTreeSet<String>,
     pub trigger: Option<(FenceFacts, i64)>,
     /// When the trigger of a stage closes.
@@ -46,6 +45,8 @@ pub struct Node {
 pub struct Side {
     pub nodes: Vec<Node>,
     pub primary: usize,
+    /// Only the primary shows it.
+    pub link: Option<GroupName>,
     pub upgrade: Option<ActiveUpgrade>,
     /// The numbers of the commits that it has.
     pub commits: BTreeSet<u64>,
@@ -103,6 +104,7 @@ impl World {
         let side = |writable| Side {
             nodes: vec![Node { up: true, ..Node::default() }; 3],
             primary: 0,
+            link: None,
             upgrade: None,
             commits: BTreeSet::new(),
             marks: Marks::default(),
@@ -201,7 +203,7 @@ impl World {
     }
 
     pub fn has_link(&self, side: usize) -> bool {
-        self.sides[side].nodes.iter().any(|node| node.link)
+        self.sides[side].link.is_some()
     }
 
     /// Makes another replica primary, at once.
@@ -261,7 +263,7 @@ impl World {
         }
         if let Some(left) = &mut self.seeding {
             *left = (*left - TICK).max(0);
-            let linked = self.sides.iter().all(|side| side.nodes[side.primary].link);
+            let linked = self.sides.iter().all(|side| side.link.is_some());
             if *left == 0 && linked && !self.promoted {
                 let [production, stage] = &mut self.sides;
                 stage.commits.clone_from(&production.commits);

@@ -141,6 +141,8 @@ impl World {
             commit_pending: copy.accepted.is_some(),
             copied_from: None,
             geo_link: None,
+            hides_role: false,
+            links: BTreeMap::new(),
             commit_pending_for: copy
                 .accepted
                 .as_ref()

@@ -95,12 +95,7 @@ pub(crate) fn back_up(layout: &Layout, backup: Backup) -> Result<String> {
 
 /// The stand-in's switches by which restored copies join a group, or are refused and seeded.
 pub(crate) fn switches(copies_join: bool) -> Value {
-    let value = u8::from(copies_join).to_string();
-    json!({
-        "standin.adds_restored_databases": "1",
-        "standin.restored_copies_join": value,
-        "standin.copies_join_without_log": value,
-    })
+    if copies_join { json!({}) } else { json!({ "standin.restored_copies_join": "0" }) }
 }
 
 /// The lab has no whole processors to reserve, and the stand-in keeps its data in memory.

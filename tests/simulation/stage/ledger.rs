@@ -27,7 +27,8 @@ struct Book {
     rows: BTreeMap<i64, Told>,
     /// The time of the first acknowledgement in each leadership.
     leaderships: BTreeMap<Leadership, Duration>,
-    last: Option<Duration>,
+    /// The time of each acknowledgement.
+    times: Vec<Duration>,
     gap: Duration,
 }
 
@@ -56,9 +57,10 @@ impl Ledger {
         let now = self.clock.elapsed();
         let mut book = self.book.lock().unwrap();
         book.rows.insert(row, Told::Acknowledged);
-        if let Some(last) = book.last.replace(now) {
-            book.gap = book.gap.max(now - last);
+        if let Some(last) = book.times.last() {
+            book.gap = book.gap.max(now - *last);
         }
+        book.times.push(now);
         let Some(leadership) = leadership else { return false };
         let first = *book.leaderships.entry(leadership.clone()).or_insert(now);
         let newer = book
@@ -127,6 +129,11 @@ impl Ledger {
         book.rows.values_mut().for_each(|told| *told = Told::Refused);
         book.rows.extend(&copy.book.lock().unwrap().rows);
         book.leaderships.clear();
+    }
+
+    /// The time of each acknowledgement.
+    pub fn times(&self) -> Vec<Duration> {
+        self.book.lock().unwrap().times.clone()
     }
 
     /// The longest time between two acknowledgements since the last call.

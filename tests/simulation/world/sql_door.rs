@@ -116,9 +116,15 @@ impl Door {
 
     /// Checks that the upgrade has recorded an irreversible step before it sends the step to a link
     /// (docs/design/upgrades.md, invariant 7).
-    fn judge_link(&self, namespace: &str, pod: &str, what: &str, uid: &str) {
+    fn judge_link(&self, namespace: &str, pod: &str, what: &str, link: &str) {
         let upgrades = self.0.api.all("rollingupgrades", namespace);
-        let upgrade = upgrades.iter().find(|upgrade| upgrade["metadata"]["uid"] == uid);
+        // The link of an earlier attempt may be dropped at any time.
+        let upgrade = upgrades.iter().find(|upgrade| {
+            let uid = upgrade["metadata"]["uid"].as_str().unwrap_or_default();
+            let number = upgrade["status"]["record"]["link"].as_u64();
+            link == number.map_or_else(|| uid.into(), |number| format!("{uid}-{number}"))
+                || what != "DROP" && link.starts_with(uid)
+        });
         let record = upgrade.map(|upgrade| upgrade["status"]["record"].clone()).unwrap_or_default();
         let given_up = !record["failure"].is_null();
         // If the upgrade was deleted, its record is gone, and there is nothing to compare with.
@@ -127,7 +133,7 @@ impl Door {
         if !may {
             self.0
                 .history
-                .break_rule(format!("{what} of link {uid} on {pod}, but recorded is {record}"));
+                .break_rule(format!("{what} of link {link} on {pod}, but recorded is {record}"));
         }
     }
 

@@ -133,97 +133,6 @@ fn commit_ending(name: &str) -> Result<CommitEnding, String> {
     }
 }
 
-/// The switches that are on or off, by their variable.
-fn on_or_off(switches: &mut Switches) -> [(&'static str, &mut bool); 76] {
-    [
-        ("STANDIN_RESTARTED_REPLICA_SHOWS_LOG_END", &mut switches.restarted_replica_shows_log_end),
-        ("STANDIN_BASIC_GROUPS_TAKE_COMMIT_QUORUM", &mut switches.basic_groups_take_commit_quorum),
-        ("STANDIN_READS_FROM_TRUNCATED_LOG", &mut switches.reads_from_truncated_log),
-        ("STANDIN_REFUSES_FAILOVER", &mut switches.refuses_failover),
-        ("STANDIN_LOSES_A_COMMIT", &mut switches.loses_a_commit),
-        ("STANDIN_ROLES_NEED_CONTROL", &mut switches.roles_need_control),
-        ("STANDIN_FOLLOWS_LOWER_NUMBERS", &mut switches.follows_lower_numbers),
-        ("STANDIN_RESTARTS_AS_PRIMARY", &mut switches.restarts_as_primary),
-        (
-            "STANDIN_CONFIGURATION_ONLY_ACCEPTS_OFFLINE",
-            &mut switches.configuration_only_accepts_offline,
-        ),
-        ("STANDIN_DENY_CUTS_CONNECTIONS", &mut switches.deny_cuts_connections),
-        ("STANDIN_CHECKS_OUTBOUND", &mut switches.checks_outbound),
-        ("STANDIN_CLING", &mut switches.cling),
-        ("STANDIN_TOLD_REPLICAS_CALL", &mut switches.told_replicas_call),
-        ("STANDIN_OFFLINE_SECONDARY_FAILS_OVER", &mut switches.offline_secondary_fails_over),
-        ("STANDIN_FAILOVER_NEEDS_ENDPOINT", &mut switches.failover_needs_endpoint),
-        (
-            "STANDIN_COMMIT_QUORUM_BESIDE_CONFIGURATION_ONLY",
-            &mut switches.commit_quorum_beside_configuration_only,
-        ),
-        ("STANDIN_JOINS_RESOLVING", &mut switches.joins_resolving),
-        ("STANDIN_SET_ROLE_NEEDS_PRIMARY", &mut switches.set_role_needs_primary),
-        ("STANDIN_YIELDS_TO_HIGHER_NUMBERS", &mut switches.yields_to_higher_numbers),
-        ("STANDIN_LOG_HELD_FOR_ABSENT_REPLICAS", &mut switches.log_held_for_absent_replicas),
-        ("STANDIN_OLD_COPIES_BLOCK_SEEDING", &mut switches.old_copies_block_seeding),
-        ("STANDIN_IDLE_STAYS_SYNCHRONIZING", &mut switches.idle_stays_synchronizing),
-        ("STANDIN_RETURNS_IDLE", &mut switches.returns_idle),
-        ("STANDIN_JOIN_AFTER_DROP_FAILS", &mut switches.join_after_drop_fails),
-        ("STANDIN_CLUSTER_STATES_ARE_EMPTY", &mut switches.cluster_states_are_empty),
-        ("STANDIN_UPGRADE_FAILS", &mut switches.upgrade_fails),
-        ("STANDIN_UPGRADE_IS_NOT_READY", &mut switches.upgrade_is_not_ready),
-        ("STANDIN_PRINTS_VERSION", &mut switches.prints_version),
-        ("STANDIN_OLDER_BUILDS_START", &mut switches.older_builds_start),
-        ("STANDIN_OLDER_BUILDS_SUSPEND", &mut switches.older_builds_suspend),
-        ("STANDIN_OLDER_BUILDS_REFUSED", &mut switches.older_builds_refused),
-        ("STANDIN_DIFFERENTIAL_BASE_SURVIVES", &mut switches.differential_base_survives),
-        ("STANDIN_BACKS_UP_UNACKNOWLEDGED", &mut switches.backs_up_unacknowledged),
-        ("STANDIN_FAILOVER_FORKS", &mut switches.failover_forks),
-        ("STANDIN_LOG_BACKUP_BREAKS_SEEDING", &mut switches.log_backup_breaks_seeding),
-        ("STANDIN_BACKUP_DELAYS_OFFLINE", &mut switches.backup_delays_offline),
-        ("STANDIN_TOO_LARGE_IS_3236", &mut switches.too_large_is_3236),
-        ("STANDIN_SECOND_BACKUP_WAITS", &mut switches.second_backup_waits),
-        ("STANDIN_IDLE_LOG_STANDS_STILL", &mut switches.idle_log_stands_still),
-        ("STANDIN_URL_NEEDS_SYSADMIN", &mut switches.url_needs_sysadmin),
-        ("STANDIN_KEYS_ARE_ALPHANUMERIC", &mut switches.keys_are_alphanumeric),
-        ("STANDIN_MISSING_CREDENTIAL_IS_86", &mut switches.missing_credential_is_86),
-        ("STANDIN_AZURE_ERRORS_ARE_3201", &mut switches.azure_errors_are_3201),
-        ("STANDIN_RESTORES_WITHOUT_LEASE", &mut switches.restores_without_lease),
-        ("STANDIN_LEAVING_CANCELS", &mut switches.leaving_cancels),
-        ("STANDIN_ALTER_TRIGGER_ENABLES", &mut switches.alter_trigger_enables),
-        ("STANDIN_LOGON_TRIGGERS_FIRE_FOR_POOLS", &mut switches.logon_triggers_fire_for_pools),
-        ("STANDIN_OUTSIDE_GROUPS_PRIMARY_IS_NULL", &mut switches.outside_groups_primary_is_null),
-        ("STANDIN_FORWARDER_IS_PRIMARY_REPLICA", &mut switches.forwarder_is_primary_replica),
-        ("STANDIN_FORCED_SIDE_SUSPENDS", &mut switches.forced_side_suspends),
-        ("STANDIN_FORCED_SIDE_NEEDS_SESSION_KEY", &mut switches.forced_side_needs_session_key),
-        ("STANDIN_FORWARDER_AHEAD_IS_STUCK", &mut switches.forwarder_ahead_is_stuck),
-        ("STANDIN_SICK_PRIMARY_GOES_OFFLINE", &mut switches.sick_primary_goes_offline),
-        (
-            "STANDIN_ENDPOINT_STOPS_BESIDE_SICK_PRIMARY",
-            &mut switches.endpoint_stops_beside_sick_primary,
-        ),
-        ("STANDIN_DAMAGE_LEAVES_SECONDARIES_READY", &mut switches.damage_leaves_secondaries_ready),
-        ("STANDIN_DAMAGE_SHOWS_ON_SECONDARIES", &mut switches.damage_shows_on_secondaries),
-        ("STANDIN_SESSION_TIMEOUT_CHANGES_AT_ONCE", &mut switches.session_timeout_changes_at_once),
-        ("STANDIN_SEEDS_ENCRYPTED", &mut switches.seeds_encrypted),
-        ("STANDIN_ANY_DEFINITION_ENCRYPTS_BACKUPS", &mut switches.any_definition_encrypts_backups),
-        ("STANDIN_HEADER_NEEDS_CERTIFICATE", &mut switches.header_needs_certificate),
-        ("STANDIN_RESTORED_COPIES_JOIN", &mut switches.restored_copies_join),
-        ("STANDIN_COPIES_JOIN_WITHOUT_LOG", &mut switches.copies_join_without_log),
-        ("STANDIN_ADDS_RESTORED_DATABASES", &mut switches.adds_restored_databases),
-        ("STANDIN_SHOWS_RESTORED_LOG_CHAIN", &mut switches.shows_restored_log_chain),
-        ("STANDIN_REPEATS_WITHOUT_RESTART", &mut switches.repeats_without_restart),
-        ("STANDIN_S3_READS_LATER_SETS", &mut switches.s3_reads_later_sets),
-        ("STANDIN_S3_URLS_ARE_LITERAL", &mut switches.s3_urls_are_literal),
-        ("STANDIN_FILEMARKS_ARE_UNALIGNED", &mut switches.filemarks_are_unaligned),
-        ("STANDIN_PAGES_ARE_DAMAGED", &mut switches.pages_are_damaged),
-        ("STANDIN_SECONDARIES_TAKE_KEY_PASSWORDS", &mut switches.secondaries_take_key_passwords),
-        ("STANDIN_OLDER_VERSIONS_TAKE_NEW_HASHES", &mut switches.older_versions_take_new_hashes),
-        ("STANDIN_ROUTES_ON_ANY_ADDRESS", &mut switches.routes_on_any_address),
-        ("STANDIN_PRIMARY_KEEPS_READERS", &mut switches.primary_keeps_readers),
-        ("STANDIN_AGENT_SURVIVES_KILL", &mut switches.agent_survives_kill),
-        ("STANDIN_AGENT_SURVIVES_REFUSAL", &mut switches.agent_survives_refusal),
-        ("STANDIN_AGENT_IS_SYSTEM", &mut switches.agent_is_system),
-    ]
-}
-
 pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, String> {
     let mut switches = Switches::default();
     if let Some(name) = variable("STANDIN_FAILOVER") {
@@ -232,8 +141,8 @@ pub fn faults(variable: impl Fn(&str) -> Option<String>) -> Result<Faults, Strin
     if let Some(name) = variable("STANDIN_COMMIT_ENDING") {
         switches.commit_ending = commit_ending(&name)?;
     }
-    for (name, switch) in on_or_off(&mut switches) {
-        turn(&variable, name, switch)?;
+    for (name, switch) in switches.two_way() {
+        turn(&variable, &format!("STANDIN_{}", name.to_uppercase()), switch)?;
     }
     if let Some(bytes) = number::<u64>(&variable, "STANDIN_FREE_BYTES", "bytes")? {
         switches.free_bytes = i64::try_from(bytes).unwrap_or(i64::MAX);

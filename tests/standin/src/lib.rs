@@ -25,6 +25,7 @@
 //! | `group` | the availability group: configuration, roles, commits, votes, transport, seeding |
 //! | `version` | what happens when another version has written the files |
 //! | `faults` | switches for tests and for undocumented behaviour |
+//! | `distortions` | views and statements about groups that differ in ways that nobody has reported |
 
 /// The folder of this clone (`.cargo/lab.toml`). Clones share one build folder. Because the path
 /// is part of the code, no clone uses the build of another clone.
@@ -35,6 +36,7 @@ pub mod backup;
 pub mod catalog;
 pub mod clock;
 pub mod ddl;
+pub mod distortions;
 pub mod errors;
 pub mod faults;
 pub mod group;
@@ -43,6 +45,7 @@ pub mod net;
 pub mod server;
 pub mod sim;
 pub mod store;
+mod switches;
 pub mod tds;
 pub mod tsql;
 pub mod value;

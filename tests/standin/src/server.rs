@@ -224,6 +224,11 @@ impl Server {
 
     /// Stops the server, and returns when its process would end.
     pub async fn shut_down_cleanly(&self) {
+        if self.instance.faults().get().shutdown_is_silent {
+            let groups = self.instance.shared().all_groups();
+            groups.iter().filter(|group| !group.distributed).for_each(|group| group.fall_silent());
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
         self.stop();
         let takes = self.instance.faults().get().shutdown_takes;
         if !takes.is_zero() {

@@ -18,7 +18,7 @@ const ABOUT: &str = "# What the stand-in supports
 Generated from the code and its tests by `tests/conformance.rs`; `QUORATE_REGENERATE=1 cargo lab test conformance` writes it again.
 
 - **supported**: the code has it and the tests named run or expect it.
-- **variant**: the same, and a switch of `src/faults.rs` that speaks of it changes how it behaves.
+- **variant**: the same, and a switch of `src/switches.rs` that speaks of it changes how it behaves.
 - **columns only**: the view is there with the columns that it declares; nothing shows that its rows are right.
 - **no test**: the code has it; no test of this package shows it.
 - **not supported**: it is an error, 40517 (\"… is not supported by the stand-in\") or 208 for a view.

@@ -158,7 +158,7 @@ fn give_secrets(stage: &Stage, source: &Source, spec: &Value) {
 
 async fn moves(seed: u64) {
     let random = &mut Random::new(seed);
-    let stage = Stage::empty(joining(Setup::new(seed)));
+    let stage = Stage::empty(Setup::new(seed));
     let collation: &&str = random.pick(&["SQL_Latin1_General_CP1_CI_AS", "Latin1_General_CI_AS"]);
     stage.host.set_collation(collation);
     let source = Source::start(&stage, &open_bucket(&stage), HOST, "16.0.4245.2").await;

@@ -8,7 +8,7 @@ use crate::{
 
 #[tokio::test(start_paused = true)]
 async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_once() {
-    let (stage, source) = prepare(joining(importing(recovery::setup(5701)))).await;
+    let (stage, source) = prepare(importing(recovery::setup(5701))).await;
     for kind in ["FULL", "LOG", "FULL", "LOG", "DIFF", "LOG"] {
         source.backup(kind).await;
     }
@@ -51,7 +51,7 @@ async fn a_live_database_moves_in_without_seeding_and_survives_a_failover_at_onc
 
 #[tokio::test(start_paused = true)]
 async fn a_restore_after_an_import_has_its_own_event() {
-    let (stage, source) = following(joining(importing(recovery::setup(5700)))).await;
+    let (stage, source) = following(importing(recovery::setup(5700))).await;
     source.backup("TAIL").await;
     arrives(&stage).await;
     says(&stage, "Recoverable", "Continuous", 120).await;
@@ -63,9 +63,11 @@ async fn a_restore_after_an_import_has_its_own_event() {
 
 #[tokio::test(start_paused = true)]
 async fn an_engine_that_refuses_restored_copies_gets_them_by_seeding_before_any_write() {
-    let (stage, source) =
-        following(importing(Setup::new(5702)).switch(|it| it.shows_restored_log_chain = true))
-            .await;
+    let (stage, source) = following(
+        super::refusing(importing(Setup::new(5702)))
+            .switch(|it| it.shows_restored_log_chain = true),
+    )
+    .await;
     source.backup("TAIL").await;
     names(&stage, "CuttingOver", "seeding takes long").await;
     assert!(stage.rows_on("orders-0").await.is_err());
@@ -170,7 +172,7 @@ async fn an_update_and_a_new_volume_do_not_end_the_following() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_disaster_all_replicas_are_restored_at_once_and_none_is_seeded() {
-    let (stage, _bucket) = protected(joining(recovery::setup(5708))).await;
+    let (stage, _bucket) = protected(recovery::setup(5708)).await;
     let (moment, rows) = recovery::write(&stage, 1).await;
     recovery::write(&stage, 2).await;
     stage.pass(seconds(60)).await;
@@ -313,7 +315,7 @@ async fn a_copy_that_its_instance_does_not_list_stays_fenced_and_is_seeded_later
 
 #[tokio::test(start_paused = true)]
 async fn a_secondary_on_which_the_restore_fails_is_named_with_the_cause() {
-    let (stage, _bucket) = protected(joining(recovery::setup(5753))).await;
+    let (stage, _bucket) = protected(recovery::setup(5753)).await;
     recovery::write(&stage, 1).await;
     stage.pass(seconds(60)).await;
     burn(&stage).await;

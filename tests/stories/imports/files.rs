@@ -25,7 +25,7 @@ async fn a_gap_a_missing_stripe_and_a_damaged_file_are_named_and_waited_for() {
 
 #[tokio::test(start_paused = true)]
 async fn a_later_data_backup_bridges_a_gap() {
-    let (stage, source) = following(setup(5712).switch(|it| it.s3_urls_are_literal = true)).await;
+    let (stage, source) = following(setup(5712)).await;
     for kind in ["DIFF", "FULL"] {
         source.keep("LOG").await;
         source.backup("LOG").await;
@@ -144,7 +144,7 @@ async fn the_cutover_does_not_wait_for_a_listing_of_old_files() {
 
 #[tokio::test(start_paused = true)]
 async fn a_last_differential_backup_in_a_new_folder_is_added_to_the_copies() {
-    let (stage, source) = prepare(setup(5718).switch(|it| it.copies_join_without_log = true)).await;
+    let (stage, source) = prepare(setup(5718)).await;
     for kind in ["FULL", "LOG"] {
         let file = source.keep(kind).await;
         source.bucket.put(&format!("SQL1$PROD/{kind}"), source.bytes(&file));
@@ -159,7 +159,9 @@ async fn a_last_differential_backup_in_a_new_folder_is_added_to_the_copies() {
     source.backup("DIFF").await;
     stage.change(|spec| spec["importFrom"]["cutover"] = "Now".into());
     arrives(&stage).await;
-    assert!(stage.events("CopyDropped").is_empty());
+    // Without a log backup after it, the secondaries cannot join. The primary keeps its copy.
+    let dropped = stage.events("CopyDropped");
+    assert!(dropped.iter().all(|event| event.contains("cannot join")), "{dropped:?}");
 }
 
 #[tokio::test(start_paused = true)]

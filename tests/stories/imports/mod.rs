@@ -16,11 +16,11 @@ use crate::{
 use serde_json::{Value, json};
 use source::Source;
 
-/// An engine on which restored copies can join.
-pub fn joining(setup: Setup) -> Setup {
+/// An engine that refuses restored copies, so that they are seeded.
+pub fn refusing(setup: Setup) -> Setup {
     setup.switch(|it| {
-        it.restored_copies_join = true;
-        it.adds_restored_databases = true;
+        it.restored_copies_join = false;
+        it.adds_restored_databases = false;
     })
 }
 
@@ -30,7 +30,7 @@ pub fn importing(setup: Setup) -> Setup {
 }
 
 pub fn setup(seed: u64) -> Setup {
-    joining(importing(Setup::new(seed)))
+    importing(Setup::new(seed))
 }
 
 /// An operator, and a source of an older version without backups. The group is not applied yet.

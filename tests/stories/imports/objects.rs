@@ -1,6 +1,6 @@
 //! `spec.importFrom.serverObjectsSecret`, as `kubectl quorate assess` writes it.
 
-use super::{arrives, following, importing, joining};
+use super::{arrives, following, importing};
 use crate::{
     assess::assess,
     objects::{
@@ -16,7 +16,7 @@ use serde_json::json;
 const SECRET: &str = "orders-objects";
 
 fn setup(seed: u64) -> Setup {
-    joining(importing(objects::setup(seed)))
+    importing(objects::setup(seed))
         .spec(|spec| spec["importFrom"]["serverObjectsSecret"] = SECRET.into())
 }
 

@@ -73,7 +73,6 @@ async fn is_seeded_again(fleet: &Fleet) {
 async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_again() {
     let fleet = Fleet::linked().await;
     fleet.fine(drop_link(PRODUCTION[0], DropAs::Leading)).await;
-    fleet.fine(drop_link(PRODUCTION[1], DropAs::Leftover)).await;
     fleet.until(STAGE[0], "alone", |facts| !facts.links[&link()].connected).await;
     assert_eq!(
         fleet.refused(discard(&fleet, STAGE[0], None).await).await,
@@ -81,7 +80,6 @@ async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_ag
         "it has the link"
     );
     fleet.fine(drop_link(STAGE[0], DropAs::Abandoned)).await;
-    fleet.fine(drop_link(STAGE[1], DropAs::Leftover)).await;
     for pod in STAGE {
         fleet.until(pod, "restoring", |facts| facts.databases[&shop()].state == "RESTORING").await;
         fleet.fine(discard(&fleet, pod, None).await).await;
@@ -94,13 +92,11 @@ async fn a_stage_that_was_given_up_before_its_promotion_is_emptied_and_seeded_ag
 async fn a_stage_that_was_promoted_is_emptied_by_its_mark_whoever_is_connected_and_seeded_again() {
     let fleet = Fleet::linked().await;
     fleet.fine(drop_link(PRODUCTION[0], DropAs::Leading)).await;
-    fleet.fine(drop_link(PRODUCTION[1], DropAs::Leftover)).await;
     fleet.until(STAGE[0], "alone", |facts| !facts.links[&link()].connected).await;
     fleet.fine(promote(STAGE[0])).await;
     fleet.until(STAGE[0], "promoted", is_promoted).await;
     fleet.fine(mark(STAGE[0], Mark::Stage, "uid/1")).await;
     fleet.fine(drop_link(STAGE[0], DropAs::Leading)).await;
-    fleet.fine(drop_link(STAGE[1], DropAs::Leftover)).await;
     for (step, number) in [
         (discard(&fleet, STAGE[0], None).await, guard::NOT_A_STAGE),
         (discard(&fleet, STAGE[0], Some("uid/2")).await, guard::NOT_A_STAGE),

@@ -191,8 +191,8 @@ impl Fleet {
                     .is_some_and(|copy| copy.state == "SYNCHRONIZING")
             })
             .await;
-        fleet.until(STAGE[1], "known", |facts| facts.links.contains_key(&link())).await;
-        fleet.until(PRODUCTION[1], "known", |facts| facts.links.contains_key(&link())).await;
+        fleet.until(STAGE[1], "known", |facts| facts.listed_links.contains(&link())).await;
+        fleet.until(PRODUCTION[1], "known", |facts| facts.listed_links.contains(&link())).await;
         fleet
     }
 

@@ -31,7 +31,7 @@ async fn without_a_link_nothing_is_done_to_one() {
     let fleet = Fleet::new().await;
     assert_eq!(fleet.refused(set_mode(PRODUCTION[0])).await, Some(guard::NO_LINK));
     assert_eq!(fleet.refused(promote(STAGE[0])).await, Some(guard::NO_LINK));
-    for as_what in [DropAs::Leading, DropAs::Abandoned, DropAs::Leftover] {
+    for as_what in [DropAs::Leading, DropAs::Abandoned, DropAs::Outdated] {
         fleet.fine(drop_link(PRODUCTION[0], as_what)).await;
     }
     assert_eq!(
@@ -56,18 +56,16 @@ async fn a_step_for_a_primary_or_for_the_other_side_is_refused() {
         (promote(STAGE[0]), guard::STILL_CONNECTED),
         (promote(STAGE[1]), guard::CHANGED),
         (drop_link(STAGE[0], DropAs::Leading), guard::CHANGED),
-        (drop_link(STAGE[0], DropAs::Leftover), guard::CHANGED),
         (drop_link(STAGE[0], DropAs::Abandoned), guard::STILL_CONNECTED),
-        (drop_link(STAGE[1], DropAs::Abandoned), guard::CHANGED),
-        (drop_link(STAGE[1], DropAs::Leading), guard::CHANGED),
-        (drop_link(PRODUCTION[0], DropAs::Leftover), guard::CHANGED),
         (drop_link(PRODUCTION[0], DropAs::Abandoned), guard::CHANGED),
-        (drop_link(PRODUCTION[1], DropAs::Leading), guard::CHANGED),
         (mark(PRODUCTION[1], Mark::Barrier, "x"), guard::CHANGED),
         (mark(STAGE[0], Mark::Stage, "x"), guard::NOT_WRITABLE),
     ] {
         assert_eq!(fleet.refused(step.clone()).await, Some(number), "{step:?}");
     }
+    // A secondary has no link to drop.
+    fleet.fine(drop_link(STAGE[1], DropAs::Abandoned)).await;
+    fleet.fine(drop_link(PRODUCTION[1], DropAs::Leading)).await;
     // It is no error to promote a group that leads already.
     fleet.fine(promote(PRODUCTION[0])).await;
     let facts = fleet.look(PRODUCTION[0]).await;
@@ -88,7 +86,7 @@ async fn an_ordinary_group_of_that_name_is_no_link() {
         LinkStep::CreateLink { link: group_name("orders"), members: [from, to] },
     );
     assert_eq!(fleet.refused(step).await, Some(guard::TAKEN));
-    for as_what in [DropAs::Leading, DropAs::Leftover, DropAs::Abandoned] {
+    for as_what in [DropAs::Leading, DropAs::Outdated, DropAs::Abandoned] {
         fleet
             .fine((at(PRODUCTION[0]), LinkStep::DropLink { link: group_name("orders"), as_what }))
             .await;

@@ -55,8 +55,10 @@ async fn a_stage_is_linked_seeded_levelled_cut_off_and_promoted_with_everything(
         production.leads() && production.databases[&shop()].writable && production.links.is_empty()
     );
     fleet.person(PRODUCTION[0], &insert(3)).await.unwrap();
-    fleet.fine(drop_link(PRODUCTION[1], DropAs::Leftover)).await;
-    fleet.until(PRODUCTION[1], "clean", |facts| facts.links.is_empty()).await;
+    // A secondary goes on listing the link, and there is nothing to drop.
+    fleet.fine(drop_link(PRODUCTION[1], DropAs::Outdated)).await;
+    let second = fleet.look(PRODUCTION[1]).await;
+    assert!(second.links.is_empty() && second.listed_links.contains(&link()));
 
     fleet.until(STAGE[0], "alone", |facts| !facts.links[&link()].connected).await;
     fleet.fine(promote(STAGE[0])).await;
@@ -76,8 +78,6 @@ async fn a_stage_is_linked_seeded_levelled_cut_off_and_promoted_with_everything(
     assert_eq!(reason.as_deref(), Some("SUSPEND_FROM_PARTNER"));
     fleet.fine(resume(STAGE[1])).await;
     fleet.until(STAGE[1], "resumed", |facts| !suspended(facts)).await;
-    fleet.fine(drop_link(STAGE[1], DropAs::Leftover)).await;
-    fleet.until(STAGE[1], "clean", |facts| facts.links.is_empty()).await;
 
     fleet.person(STAGE[0], &insert(20)).await.unwrap();
     fleet.fine(mark(STAGE[0], Mark::Completion, "uid/1/done")).await;
@@ -155,7 +155,7 @@ async fn a_look_at_the_other_side_knows_itself_alone() {
     let received = facts.seedings.iter().rfind(|seeding| seeding.group == Some(link())).unwrap();
     assert_eq!((received.source, received.state.as_str()), (false, "COMPLETED"));
     let second = fleet.look(STAGE[1]).await;
-    assert!(!second.leads() && second.links.contains_key(&link()));
+    assert!(!second.leads() && second.listed_links.contains(&link()));
     let text = serde_json::to_string(&facts).unwrap();
     assert_eq!(
         serde_json::from_str::<LinkProbe>(&text).unwrap(),

@@ -101,7 +101,7 @@ pub fn of_objects(stage: &Stage) -> BTreeSet<String> {
 }
 
 /// Names and hashes that another version has to compute in the same way.
-pub fn of_names() -> [String; 7] {
+pub fn of_names() -> [String; 8] {
     let group = GroupName::new("orders").unwrap();
     let database = DatabaseName::new("Sales 2").unwrap();
     let files = Files::new(jiff::Timestamp::UNIX_EPOCH, BackupKind::Full, 7, 2, 0x9f3a);
@@ -111,7 +111,8 @@ pub fn of_names() -> [String; 7] {
         format!("bucket: folder {}", receipt::folder(&group, "0123abcd", &database, "id")),
         format!("bucket: files {:?}", receipt.files.names()),
         format!("bucket: receipt {}", receipt.name()),
-        format!("link of an upgrade {}", distributed::link_name("uid")),
+        format!("link of an upgrade {}", distributed::link_name("uid", 1)),
+        format!("link of a later attempt {}", distributed::link_name("uid", 2)),
         format!("link of twins {}", twin::link_name(1)),
         format!(
             "password {}",

@@ -162,7 +162,7 @@ async fn restore(server: Reference) -> Duration {
 
 async fn import(server: Reference) -> Duration {
     let setup = server.setup(11_101).spec(|spec| spec["databases"] = json!([{ "name": "orders" }]));
-    let (stage, source) = imports::prepare(imports::joining(imports::importing(setup))).await;
+    let (stage, source) = imports::prepare(imports::importing(setup)).await;
     source
         .run(&format!("USE orders; EXEC sp_standin_load @data_bytes = {}", server.data_bytes()))
         .await;
@@ -221,7 +221,7 @@ async fn rehearsal_and_upgrade(server: Reference) -> Duration {
 }
 
 async fn upgrade_by_log_backups(server: Reference) -> Duration {
-    let journey = Journey::begin_with(server, imports::joining(server.setup(11_104))).await;
+    let journey = Journey::begin_with(server, server.setup(11_104)).await;
     journey.takes_a_full_backup().await;
     upgrade(journey, "LogBackups").await
 }

@@ -103,7 +103,7 @@ impl State {
         let backup = recovery::setup(0).desired["spec"]["backup"].clone();
         match self {
             Self::SourceOfBackupsIn(step) | Self::RestoredStageIn(step) => {
-                imports::joining(Self::ProductionIn(step).setup())
+                Self::ProductionIn(step).setup()
             }
             Self::OneReplica => Self::Running.setup().spec(crate::single::one_replica),
             Self::ProductionIn(_) | Self::StageIn(_) => setup.spec(|spec| {
@@ -115,8 +115,8 @@ impl State {
                     "databases": [{ "name": "orders", "roles": ["db_datareader", "db_datawriter"] }],
                 }]);
             }),
-            Self::Import(_) => imports::joining(imports::importing(setup)),
-            _ => imports::joining(setup).spec(|spec| spec["backup"] = backup),
+            Self::Import(_) => imports::importing(setup),
+            _ => setup.spec(|spec| spec["backup"] = backup),
         }
     }
 

@@ -177,13 +177,12 @@ async fn log_backups_wait_for_a_seeding_once_they_have_broken_two() {
     shop.on(seeded, "ALTER DATABASE shop SET HADR OFF; DROP DATABASE shop").await.unwrap();
     let seed = async || {
         for automatic in [false, true] {
-            shop.step(Step::SetSeeding {
-                primary: primary.clone(),
-                replica: replica(seeded),
-                automatic,
-                epoch: 1,
-            })
-            .await;
+            let (primary, replica) = (primary.clone(), replica(seeded));
+            shop.step(Step::SetSeeding { primary, replica, automatic, epoch: 1 }).await;
+            if !automatic {
+                // The operator drops what a broken seeding has left.
+                shop.on(seeded, "DROP DATABASE IF EXISTS shop").await.unwrap();
+            }
         }
     };
     let failures = async || {

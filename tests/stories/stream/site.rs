@@ -304,7 +304,12 @@ impl Site {
 
     pub async fn follow(&self, host: &str) {
         self.step(Step::Offline { replica: replica(host), epoch: self.epoch.get() }).await;
-        self.step(Step::Follow { replica: replica(host), epoch: self.epoch.get() }).await;
+        let (replica, epoch) = (replica(host), self.epoch.get());
+        self.step(Step::Follow { replica: replica.clone(), epoch }).await;
+        let connected =
+            "sys.dm_hadr_availability_replica_states WHERE is_local = 1 AND connected_state = 1";
+        until("connected", async || (self.count(host, connected).await == 1).then_some(())).await;
+        self.step(Step::FollowAgain { replica, epoch }).await;
     }
 
     /// A failover after which all three are there again. `crash`: the primary is killed, and not

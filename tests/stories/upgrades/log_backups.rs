@@ -13,7 +13,6 @@ use super::{
     told,
 };
 use crate::{
-    imports::joining,
     recovery::{self, open_bucket},
     stage::{Setup, Stage, budget, clients::Writer, seconds, upgrade::SCRIPT},
     world::bucket::Bucket,
@@ -25,7 +24,7 @@ const NEWER_IMAGE: &str = "mcr.microsoft.com/mssql/server:2025-CU1-ubuntu-24.04"
 
 /// A group with backups, on an engine whose restored copies join.
 fn setup(seed: u64) -> Setup {
-    joining(recovery::setup(seed))
+    recovery::setup(seed)
 }
 
 pub fn on_standard(spec: &mut Value) {

@@ -40,11 +40,7 @@ fn safe_to_retire(stage: &Stage, upgrade: &Value) -> String {
 
 /// A group of one needs backups for its upgrade.
 async fn upgraded(replicas: u64, change: impl FnOnce(&mut Value)) -> (Stage, Value, impl Sized) {
-    let setup = if replicas == 1 {
-        crate::imports::joining(recovery::setup(12_220))
-    } else {
-        Setup::new(12_220)
-    };
+    let setup = if replicas == 1 { recovery::setup(12_220) } else { Setup::new(12_220) };
     let stage =
         printed::with_login(setup.spec(|spec| spec["synchronous"]["replicas"] = replicas.into()));
     let bucket = recovery::open_bucket(&stage);

@@ -199,10 +199,7 @@ impl Year<'_> {
         if self.random.fork("transport").chance(50) {
             upgrade["spec"]["transport"] = "LogBackups".into();
             let copies_join = self.random.chance(80);
-            stage.host.faults().set(|it| {
-                it.restored_copies_join = copies_join;
-                it.adds_restored_databases = true;
-            });
+            stage.host.faults().set(|it| it.restored_copies_join = copies_join);
             self.count("UpgradeByLogBackups", 1);
         }
         stage.plane.api.kubectl_apply(&upgrade).unwrap();

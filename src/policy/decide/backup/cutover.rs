@@ -18,7 +18,6 @@ use crate::{
         cutover::{CutoverDatabase, CutoverRecord},
         import::CutoverMode,
         position::Position,
-        replica::SYNCHRONIZING,
     },
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -232,12 +231,7 @@ fn on_primary(view: &View<'_>, cutover: &CutoverRecord, has_logins: bool) -> Vec
     for (name, database) in &cutover.databases {
         let Some(copy) = facts.databases.get(name) else { continue };
         let next = match (own.databases.get(name), copy.state.as_str()) {
-            (Some(added), _) => {
-                let mut waiting = added.remote.iter().filter(|(_, state)| *state == SYNCHRONIZING);
-                waiting
-                    .any(|(replica, _)| view.mode_of(replica) == Mode::Synchronous)
-                    .then_some(RestoredStep::CheckpointRestored)
-            }
+            (Some(_), _) => None,
             _ if !database.copies.contains(primary) => None,
             (None, "RESTORING") => Some(RestoredStep::RecoverRestored {
                 keep_cdc: database.keep_cdc,

@@ -215,6 +215,12 @@ fn of_answering(view: &View<'_>, name: &ReplicaName) -> Option<Remedy> {
             format!("read why SQL Server has suspended {}, and correct that", list(&broken)?);
         return Some(Remedy::command(action, kubectl(view, &format!("logs {name} -c mssql"))));
     }
+    let volume = view.observation.space.of_suspended.get(name);
+    if !broken.is_empty() && is_open && volume.is_some_and(suspended::lacks_room) {
+        let action =
+            format!("make room on the volume of {name}; Quorate then resumes its databases");
+        return Some(Remedy::by_hand(action));
+    }
     if !broken.is_empty() {
         let action = format!(
             "reseed {} on {name}{}; its error log has the cause",

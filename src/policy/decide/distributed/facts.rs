@@ -12,12 +12,15 @@ use crate::model::{
     log_space::LogSpaces,
     managed::{FoundObjects, LoginFacts},
     position::Position,
-    replica::SYNCHRONIZED,
+    replica::{SYNCHRONIZED, awaits_log},
     upgrade::FenceFacts,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// State of a copy that is left in no group.
 pub const RESTORING: &str = "RESTORING";
@@ -28,8 +31,13 @@ pub struct LinkProbe {
     pub server: LinkedServer,
     /// The instance's own group, as this instance knows it. `None`: the instance is in no group.
     pub group: Option<LinkedGroup>,
-    /// Every link that is defined on this instance, by its name, including those of other upgrades.
+    /// Every link in which this instance has a role, by its name, including those of other upgrades.
+    /// Only a primary has any.
     pub links: BTreeMap<GroupName, LinkFacts>,
+    /// The links that it only lists. A secondary lists every link that its group has had, and can
+    /// drop none (observed on SQL Server 2025).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub listed_links: BTreeSet<GroupName>,
     /// Automatic seedings that this instance knows of, in the order of their start. A restart of
     /// the instance clears them.
     pub seedings: Vec<Seeding>,
@@ -102,8 +110,7 @@ pub struct LinkedReplica {
 /// A link, as one instance knows it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LinkFacts {
-    /// Role of the local side: PRIMARY on the global primary, SECONDARY on the forwarder. It has no
-    /// meaning on a replica that is not the primary of its own group.
+    /// Role of the local side: PRIMARY on the global primary, SECONDARY on the forwarder.
     pub role: Role,
     /// Whether the local side is connected to the other one. Only valid while `role` is SECONDARY.
     pub connected: bool,
@@ -403,15 +410,16 @@ impl LinkProbe {
         has_all && there.state == SYNCHRONIZED && !there.suspended
     }
 
-    /// Writes log for the copies of a synchronous link that lack nothing and are not SYNCHRONIZED.
-    /// After a change of the mode, the copy of an idle database stays SYNCHRONIZING until the next
-    /// write (observed on SQL Server 2025).
-    pub fn checkpoints(&self, link: &GroupName) -> impl Iterator<Item = LinkStep> {
-        let link = self.links.get(link).filter(|link| link.has_mode(Mode::Synchronous));
-        let copies = link.into_iter().flat_map(|link| &link.databases);
+    /// Writes log for the copies of a synchronous link that [await it](awaits_log). While no client
+    /// can write, that also refreshes the position of a copy that seems to be behind.
+    pub fn checkpoints(&self, link: &GroupName, is_fenced: bool) -> impl Iterator<Item = LinkStep> {
+        let facts = self.links.get(link).filter(|link| link.has_mode(Mode::Synchronous));
+        let copies = facts.into_iter().flat_map(|link| &link.databases);
         copies
-            .filter(|(_, copy)| {
-                copy.follows() && copy.state != SYNCHRONIZED && copy.send_queue == 0
+            .filter(move |(database, copy)| {
+                let seems_behind = copy.state == SYNCHRONIZED && !self.is_in_sync(link, database);
+                copy.follows()
+                    && (awaits_log(&copy.state, copy.send_queue) || is_fenced && seems_behind)
             })
             .map(|(database, _)| LinkStep::Checkpoint { database: database.clone() })
     }

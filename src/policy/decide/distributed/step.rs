@@ -5,7 +5,7 @@
 
 use super::Mark;
 use crate::{
-    decide::{proof::Proof, restored_step::RestoredStep},
+    decide::{proof::Proof, repetition::Repetition, restored_step::RestoredStep},
     model::{
         DatabaseName, GroupName, Lsn, Mode, ReplicaName, group::ENDPOINT_PORT,
         managed::ObjectChange,
@@ -58,10 +58,8 @@ pub enum DropAs {
     /// The databases of a stage that is given up: they are RESTORING afterwards. The instance is
     /// primary of its group, its side is the secondary one, and the other side is not connected.
     Abandoned,
-    /// Nothing. The instance is a secondary of its group, where a definition stays until it is
-    /// dropped.
-    Leftover,
-    /// The record of twins names a newer link. A follower's databases are RESTORING afterwards.
+    /// A record names a newer link. The databases that came through this one are RESTORING
+    /// afterwards.
     Outdated,
 }
 
@@ -105,7 +103,7 @@ pub enum LinkStep {
     /// Turn automatic seeding to the other side off and on, which repeats what has failed. Refused
     /// unless the instance is primary of its group.
     SeedAgain { link: GroupName, to: GroupName },
-    /// `DROP AVAILABILITY GROUP` of a link, on one instance. Refused unless the roles are those
+    /// `DROP AVAILABILITY GROUP` of a link, on a primary. Refused unless the roles are those
     /// that `as_what` describes.
     DropLink { link: GroupName, as_what: DropAs },
     /// `FORCE_FAILOVER_ALLOW_DATA_LOSS` on the forwarder, whose side leads from then on. Refused
@@ -214,6 +212,25 @@ impl LinkStep {
         }
     }
 
+    pub const fn repetition(&self) -> Repetition {
+        match self {
+            Self::CreateLink { .. }
+            | Self::JoinLink { .. }
+            | Self::SetLinkMode { .. }
+            | Self::DropLink { .. }
+            | Self::Promote { .. }
+            | Self::StepDown { .. }
+            | Self::SetLinkAddresses { .. }
+            | Self::RequireTwin { .. }
+            | Self::JoinCopy { .. }
+            | Self::Resume { .. } => Repetition::UntilSeen,
+            Self::SeedAgain { .. } => Repetition::Remedy,
+            Self::Checkpoint { .. } => Repetition::EverySecond,
+            Self::Restored { step, .. } => step.repetition(),
+            _ => Repetition::AtOnce,
+        }
+    }
+
     /// `Some` for a step that drops a copy.
     pub fn proof(&self) -> Option<&Proof> {
         match self {
@@ -274,12 +291,31 @@ impl LinkStep {
     }
 }
 
-/// The name of an upgrade's link. It contains the upgrade's UID, so that no two upgrades share a
-/// link.
-pub fn link_name(uid: &str) -> GroupName {
+const LINK_PREFIX: &str = "quorate-";
+
+/// The name of the link of an upgrade's attempt. Secondaries keep listing a link that was dropped,
+/// so no name is used twice.
+pub fn link_name(uid: &str, attempt: u32) -> GroupName {
     // A real UID is short and consists of plain characters, but a status can contain any text in
     // its place.
     let uid: String = uid.chars().filter(char::is_ascii_graphic).take(64).collect();
-    GroupName::new(format!("quorate-{uid}"))
+    let suffix = if attempt > 1 { format!("-{attempt}") } else { String::new() };
+    GroupName::new(format!("{LINK_PREFIX}{uid}{suffix}"))
         .unwrap_or_else(|_| unreachable!("a name of plain letters"))
+}
+
+/// Whether any attempt of this upgrade has made the link.
+pub fn is_link_of(uid: &str, link: &GroupName) -> bool {
+    let suffix = link.as_str().strip_prefix(link_name(uid, 1).as_str());
+    suffix.is_some_and(|suffix| {
+        suffix.is_empty() || suffix.strip_prefix('-').is_some_and(|it| it.parse::<u32>().is_ok())
+    })
+}
+
+/// Whether any upgrade has made the link.
+pub fn is_link_of_upgrade(link: &GroupName) -> bool {
+    let uid = link.as_str().strip_prefix(LINK_PREFIX).and_then(|rest| rest.get(..36));
+    uid.is_some_and(|uid| {
+        uid.chars().all(|c| c.is_ascii_hexdigit() || c == '-') && is_link_of(uid, link)
+    })
 }

@@ -64,6 +64,11 @@ pub struct Election {
     /// Replicas that were last seen in sync, so that RESUME discards nothing on them. A person's
     /// SUSPEND removes one, and whatever may leave commits behind without consent clears this.
     pub resumable: BTreeSet<ReplicaName>,
+    /// Secondaries whose copies the operator has suspended, because their pods stop.
+    pub suspended: BTreeSet<ReplicaName>,
+    /// The copies that seedings have begun to make, by the name of the database.
+    pub partial_copies:
+        BTreeMap<ReplicaName, BTreeMap<String, crate::model::election::PartialCopy>>,
     /// Whether an election has to start the candidate's endpoint before FAILOVER. It is set when
     /// FAILOVER failed in this group while the endpoint was stopped.
     pub starts_endpoint_first: bool,
@@ -191,6 +196,8 @@ impl Election {
             refused: BTreeMap::new(),
             left_behind: BTreeMap::new(),
             resumable: BTreeSet::new(),
+            suspended: BTreeSet::new(),
+            partial_copies: BTreeMap::new(),
             starts_endpoint_first: false,
             times: Times { opened: Some(at), ..Times::default() },
             twin: None,

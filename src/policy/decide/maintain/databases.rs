@@ -1,6 +1,6 @@
 //! Databases of a group whose primary serves.
 
-use super::{removed, suspended};
+use super::{partial_copies, removed, suspended};
 use crate::{
     decide::{
         Reason, Step,
@@ -9,13 +9,14 @@ use crate::{
         diagnose::{View, follows, list},
         health,
         observation::{Facts, GroupDatabase, GroupFacts, RECOVERING},
-        timing::{INCOMPLETE_COPY_TIMEOUT, NEW_PRIMARY_GRACE_PERIOD},
+        timing::{CHECKPOINT_DELAY, NEW_PRIMARY_GRACE_PERIOD},
     },
     model::{
         DatabaseName, Management, Message, Mode, ReplicaName, Role,
-        replica::{SYNCHRONIZED, SYNCHRONIZING},
+        replica::{SYNCHRONIZED, SYNCHRONIZING, awaits_log},
     },
 };
+use std::time::Duration;
 
 /// Managed databases that were in the group before and are gone from the primary. A user has to
 /// decide about them. The operator never replaces one by an empty database.
@@ -117,8 +118,12 @@ pub fn reseeding<'a>(
 ) -> impl Iterator<Item = &'a DatabaseName> {
     let there = view.facts(name);
     let copied = copied_to(view, name);
-    copied
-        .filter(move |database| there.is_some_and(|facts| facts.databases.contains_key(*database)))
+    let own = view.member(name);
+    copied.filter(move |database| {
+        let is_new =
+            own.and_then(|it| it.databases.get(*database)).is_some_and(|it| it.is_arriving);
+        !is_new && there.is_some_and(|facts| facts.databases.contains_key(*database))
+    })
 }
 
 /// Databases that the primary is copying to a replica as a whole.
@@ -127,7 +132,11 @@ pub fn copied_to<'a>(
     name: &ReplicaName,
 ) -> impl Iterator<Item = &'a DatabaseName> {
     let on_primary = view.primary().into_iter().flat_map(|group| &group.databases);
-    on_primary.filter(move |(_, database)| database.seeding.contains(name)).map(|(name, _)| name)
+    let listed = on_primary.filter(move |(_, database)| database.seeding.contains(name));
+    let view = *view;
+    listed
+        .map(|(database, _)| database)
+        .filter(move |database| !partial_copies::is_interrupted(&view, name, database))
 }
 
 /// The copies that are outside the group, on a replica that follows the primary. If such a copy
@@ -141,6 +150,7 @@ pub fn blocking_copies<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Datab
     let is_outside = |database: &&DatabaseName| {
         databases.get(*database).is_some_and(|copy| copy.state == "RESTORING" && !copy.in_group)
             && !copied_to(view, name).any(|copied| copied == *database)
+            && !partial_copies::is_dropped(view, name, database)
             && !(removed::was_removed(view, name, database) && view.observation.upgrade.is_none())
     };
     group.databases.keys().filter(is_outside).filter(|_| is_free).collect()
@@ -355,23 +365,21 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
     )
 }
 
-/// Sends CHECKPOINT if a copy has been SYNCHRONIZING for a while. CHECKPOINT writes to the log.
-/// Without that, the copy of an idle database may never become SYNCHRONIZED (observed on SQL Server
-/// 2022). The primary of a group that follows another one cannot write, and its own copy is not
-/// SYNCHRONIZED.
+/// Sends CHECKPOINT for the synchronous copies that [await log](awaits_log). The primary of a group
+/// that follows another one cannot write, and its own copy is not SYNCHRONIZED.
 pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
-    let waits = |name: &ReplicaName| {
+    let waits = |name: &ReplicaName, state: &str, database: &GroupDatabase| {
+        let queue = database.behind.get(name).map_or(0, |behind| behind.send_queue);
+        let lasting = view.replica(name).map_or(Duration::ZERO, |replica| replica.incomplete_for);
         view.mode_of(name) == Mode::Synchronous
-            && view.observation.progress.since_advance(name) >= INCOMPLETE_COPY_TIMEOUT
-            && view
-                .replica(name)
-                .is_some_and(|replica| replica.incomplete_for >= INCOMPLETE_COPY_TIMEOUT)
+            && lasting >= CHECKPOINT_DELAY
+            && awaits_log(state, queue)
     };
     let databases = own.databases.iter();
     let written = databases.filter(|(_, database)| database.local.as_deref() == Some(SYNCHRONIZED));
     let behind = written.filter(|(_, database)| {
-        database.remote.iter().any(|(name, state)| state == SYNCHRONIZING && waits(name))
+        database.remote.iter().any(|(name, state)| waits(name, state, database))
     });
     let replica = view.record.primary();
     behind

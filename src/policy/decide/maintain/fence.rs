@@ -11,14 +11,14 @@ use crate::{
         Observation, Reason, Step,
         backup::cutover,
         diagnose::{View, utc},
-        distributed::link_name,
+        distributed::is_link_of,
         observation::Facts,
         part::{Concern, PartPlan, Wave},
         role, twin, versions,
     },
     model::{
-        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, GroupRole, ReplicaName, Slot,
-        Writers, backup,
+        ActiveUpgrade, DatabaseName, Fence, FenceState, GroupRole, ReplicaName, Slot, Writers,
+        backup,
         format::Format,
         hibernation::HibernationPhase,
         name::bracket,
@@ -347,7 +347,7 @@ fn release(view: &View<'_>, upgrade: &ActiveUpgrade, mut plan: PartPlan) -> Part
     let primary = view.record.primary();
     let is_open = wanted(observation).is_none();
     if observation.upgrade_gone && upgrade.slot == Slot::Production && is_open {
-        plan = plan.wave(Wave::EndSessions, drop_link(view, &link_name(&upgrade.uid)));
+        plan = plan.wave(Wave::EndSessions, drop_links(view, upgrade));
     }
     let is_clear = observation.facts(primary).is_some_and(|facts| facts.fence.is_none());
     let is_lifted = is_open
@@ -381,11 +381,11 @@ fn has_clients_left_behind(observation: &Observation, upgrade: &ActiveUpgrade) -
         && observation.other_versions.iter().any(|other| other.has_name.is_some())
 }
 
-/// Drops a link that the group leads, on every replica.
-pub fn drop_link(view: &View<'_>, link: &GroupName) -> Vec<Step> {
-    let step =
-        |(name, _): (&ReplicaName, _)| Step::drop_link(name, link, name == view.record.primary());
-    replicas(view).into_iter().map(step).collect()
+/// Drops the links of an upgrade that the group leads.
+pub fn drop_links(view: &View<'_>, upgrade: &ActiveUpgrade) -> Vec<Step> {
+    let links = view.primary().into_iter().flat_map(|own| own.links.keys());
+    let own = links.filter(|link| is_link_of(&upgrade.uid, link));
+    own.map(|link| Step::drop_link(view.record.primary(), link)).collect()
 }
 
 /// Gives the permanent trigger to replicas that lack it, so that no failover opens the group, and to

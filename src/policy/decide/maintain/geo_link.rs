@@ -3,7 +3,7 @@
 
 use super::held_log;
 use crate::{
-    decide::{Reason, Step, diagnose::View, distributed::link_name},
+    decide::{Reason, Step, diagnose::View},
     model::{
         DatabaseName, GroupName, Message, Mode,
         log_space::{Blame, MAX_LOG_SPACE_PERCENT},
@@ -20,7 +20,7 @@ pub fn warning(view: &View<'_>) -> Option<Message> {
     Some(Message::with_remedy(
         format!("distributed AG {link} of spec.geo remains, and Quorate no longer maintains it"),
         format!(
-            "once you have a twin or need no copy, run DROP AVAILABILITY GROUP {} on every replica \
+            "once you have a twin or need no copy, run DROP AVAILABILITY GROUP {} on the primaries \
              of both groups, and only then remove spec.upgradesFrom",
             link.quoted()
         ),
@@ -35,10 +35,7 @@ pub fn give_up(view: &View<'_>) -> Option<Vec<Step>> {
         let queued = load.queues.get(link).and_then(|queues| queues.get(database));
         queued.is_none_or(|queued| load.logs.is_held_by(database, *queued))
     };
-    let observation = view.observation;
-    let of_upgrade = observation.upgrade.as_ref().map(|upgrade| link_name(&upgrade.uid));
-    let of_twin = observation.twin.instances.values().flat_map(|twin| twin.facts.links.keys());
-    let other_links: Vec<_> = of_twin.chain(&of_upgrade).filter(|other| *other != link).collect();
+    let other_links: Vec<_> = view.serving()?.links.keys().filter(|other| *other != link).collect();
     let database = load.logs.filled_by(|database| {
         let member_lags = |mode| held_log::any_lags(view, mode, database);
         let other_copy_lags = member_lags(Mode::Asynchronous)
@@ -50,6 +47,6 @@ pub fn give_up(view: &View<'_>) -> Option<Vec<Step>> {
          had used over {MAX_LOG_SPACE_PERCENT} % of its room; its copy gets no more commits"
     );
     // The event follows only if the drop succeeds. The copy's side of the link refuses it.
-    let drop = Step::drop_link(view.record.primary(), link, true);
+    let drop = Step::drop_link(view.record.primary(), link);
     Some(vec![drop, Step::EmitEvent { reason: Reason::LogHeldBack, message }])
 }

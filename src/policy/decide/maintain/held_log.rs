@@ -5,7 +5,7 @@ use crate::{
     decide::{
         Reason, Step,
         diagnose::{View, list},
-        distributed::link_name,
+        distributed::is_link_of,
         growth, twin,
     },
     model::{
@@ -129,7 +129,7 @@ fn is_seeding_due(view: &View<'_>) -> bool {
     let is_new = |name| view.primary().is_some_and(|own| !own.members.contains_key(name));
     let has_new_stage = observation.upgrade.as_ref().is_some_and(|upgrade| {
         observation.fence_state() == Some(FenceState::Prepared)
-            && !load.seeded_links.contains(&link_name(&upgrade.uid))
+            && !load.seeded_links.iter().any(|link| is_link_of(&upgrade.uid, link))
     });
     let has_new_twin = observation.twin_spec().is_some()
         && twin::takes_writes(observation)

@@ -1,7 +1,7 @@
 //! Keeps the members of the group and their modes as the spec asks for them. Each change is one
 //! statement on the primary.
 
-use super::{commit_quorum, databases, held_log, housekeeping, requirements, setup};
+use super::{commit_quorum, databases, held_log, housekeeping, rejoin, requirements, setup};
 use crate::{
     decide::{
         Election, Step,
@@ -66,9 +66,9 @@ fn seeding(view: &View<'_>, name: &ReplicaName, automatic: bool) -> Step {
     Step::SetSeeding { primary, replica: name.clone(), automatic, epoch: view.record.epoch }
 }
 
-/// Starts seeding again for replicas that have waited too long for a copy. JOIN is sent again
-/// because of the GRANT that follows it, and the seeding mode is set to MANUAL. The next pass sets
-/// it back to AUTOMATIC.
+/// Starts seeding again for replicas that have waited too long for a copy. The seeding mode is set to
+/// MANUAL, and the next pass sets it back to AUTOMATIC. That pass sends JOIN again for the GRANT that
+/// follows it. A GRANT may begin a seeding, which MANUAL would interrupt.
 ///
 /// SQL Server never repeats a seeding that it refused, and setting AUTOMATIC alone changes nothing
 /// (observed on SQL Server 2022 and 2025).
@@ -78,9 +78,13 @@ pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
         waits(replica) && databases::lacks_copy(view, name) && !cutover::holds_seeding(view, name)
     });
     let again = |(name, _): (&ReplicaName, _)| {
-        [Step::Join { replica: name.clone(), holds_data: true }, seeding(view, name, false)]
+        let member = view.primary().and_then(|own| own.members.get(name));
+        match member.is_some_and(|member| member.seeded_by_hand) {
+            true => Step::Join { replica: name.clone(), holds_data: true },
+            false => seeding(view, name, false),
+        }
     };
-    without.flat_map(again).collect()
+    without.map(again).collect()
 }
 
 /// ADD REPLICA, REMOVE REPLICA and changes of modes, until the configuration is what the spec asks
@@ -98,6 +102,10 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
             && !held_log::keeps_out(view, name, *mode)
             && (!has_upgrade || held_log::was_given_up(view, name));
         if may_join && !own.members.contains_key(name) && setup::ready(view.observation, name) {
+            if let Some(leave) = rejoin::forget_membership(view, name) {
+                steps.push(leave);
+                continue;
+            }
             if mode.votes() {
                 record.count(name);
             }

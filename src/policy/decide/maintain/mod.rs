@@ -10,6 +10,8 @@ pub(super) mod geo_link;
 pub(super) mod held_log;
 pub(super) mod membership;
 pub(super) mod migration;
+pub mod old_links;
+pub mod partial_copies;
 pub mod passwords;
 pub mod rejoin;
 pub mod removed;

@@ -30,11 +30,6 @@ const LATER_RECOVERY_INTERVAL: Duration = Duration::from_secs(180);
 const RECOVERY_GRACE_PERIOD: Duration = Duration::from_secs(20);
 /// From this recovery step on, after five minutes, the replica leaves the group and joins it again.
 const MAX_RECOVERY_STEPS: u32 = 3;
-/// If a secondary is connected but its databases do not synchronize, it receives SET (ROLE =
-/// SECONDARY) again whenever this many seconds have passed.
-const STUCK_FOLLOW_INTERVAL_SECONDS: u64 = 15;
-/// For how many seconds such a repetition is due, so that at least one pass notices it.
-const STUCK_FOLLOW_WINDOW_SECONDS: u64 = 3;
 
 /// How many recovery steps have become due for a replica that has not followed the primary for this
 /// long.
@@ -128,6 +123,10 @@ fn step(
     if follows(group, primary) && databases::copied_to(view, name).next().is_some() {
         return vec![];
     }
+    // The synchronization may need 90 s, and OFFLINE would start it over.
+    if follows(group, primary) && replica.rejoining_for < SECOND_RECOVERY_DELAY {
+        return vec![Step::FollowAgain { replica: name.clone(), epoch }];
+    }
     if replica.recovery_step > 0 {
         return recover(view, name, replica.recovery_step);
     }
@@ -136,9 +135,7 @@ fn step(
     }
     let is_needless = match group.role {
         Role::Secondary if group.connected && is_stuck(view, group) => {
-            let since = replica.rejoining_for.as_secs();
-            since < STUCK_FOLLOW_INTERVAL_SECONDS
-                || since % STUCK_FOLLOW_INTERVAL_SECONDS >= STUCK_FOLLOW_WINDOW_SECONDS
+            return vec![Step::FollowAgain { replica: name.clone(), epoch }];
         }
         // A secondary connects to its own primary by itself. It connects to another one only after
         // SET (ROLE = SECONDARY).
@@ -328,6 +325,19 @@ fn rejoin_from_scratch(view: &View<'_>, name: &ReplicaName, why: &str) -> Vec<St
         Step::Leave { replica: name.clone(), epoch: view.record.epoch, primary: primary.clone() },
         Step::EmitEvent { reason: Reason::RejoiningFromScratch, message },
     ]
+}
+
+/// Lets a replica that was removed drop its copy of the configuration. It gets another identity
+/// when it is added again, and cannot connect or join before that (observed on SQL Server 2025).
+pub fn forget_membership(view: &View<'_>, name: &ReplicaName) -> Option<Step> {
+    let primary = view.record.primary();
+    let (group, own) = view.member(name).zip(view.primary())?;
+    let is_outdated = group.role != Role::Primary && group.number <= own.number;
+    (is_outdated && has_majority(view) && may_lose(view, name)).then(|| Step::Leave {
+        replica: name.clone(),
+        epoch: view.record.epoch,
+        primary: primary.clone(),
+    })
 }
 
 /// Whether an answering member is on its way back to the primary: it does not follow it, or it

@@ -8,11 +8,15 @@ use crate::{
     decide::{
         Election, Step,
         diagnose::{View, follows, list},
-        observation::GroupDatabase,
+        observation::{GroupDatabase, Volume},
         pages,
+        step::Suspension,
     },
-    model::{DatabaseName, ReplicaName, Slot, twin::TwinState},
+    model::{DatabaseName, Mode, ReplicaName, Slot, twin::TwinState},
 };
+
+/// A copy that an error has suspended is resumed only if its volume has this much room.
+const MIN_FREE_BYTES_TO_RESUME: i64 = 256 << 20;
 
 /// The copies on secondaries that follow the primary.
 fn copies<'a>(
@@ -46,15 +50,76 @@ pub fn remember(
     let expects_suspension = follows_twin || is_stage(view) || view.record.may_discard();
     for (name, _, group) in view.observation.members() {
         let copies = || group.databases.values();
-        let waits_for_person = copies()
-            .any(|copy| copy.is_suspended_by_person() || copy.left_behind && !expects_suspension);
+        let is_own = view.record.suspended.contains(name);
+        let waits_for_person = copies().any(|copy| {
+            copy.is_suspended_by_person() && !is_own || copy.left_behind && !expects_suspension
+        });
         if copies().all(|copy| !copy.suspended) && is_in_order(name) {
             record.resumable.insert(name.clone());
+            // A replica that has just started shows its copies only after a while.
+            if copies().all(|copy| copy.local.is_some()) && !may_stop_unnoticed(view, name) {
+                record.suspended.remove(name);
+            }
         } else if waits_for_person || view.has_gone_back(name) {
             record.resumable.remove(name);
         }
     }
     record.resumable.retain(|name| own.members.contains_key(name));
+    record.suspended.retain(|name| record.resumable.contains(name));
+}
+
+/// Whether the pod of a synchronous secondary is about to stop, and both commits and a failover can
+/// do without it. On a node that does not report, the pod may never stop.
+fn may_stop_unnoticed(view: &View<'_>, name: &ReplicaName) -> bool {
+    let pod = |name: &ReplicaName| view.replica(name).map(|replica| &replica.pod);
+    let stops = |name: &ReplicaName| pod(name).is_some_and(|pod| pod.deleting);
+    let others = || view.synchronized_secondaries().filter(|it| !stops(it) && *it != name).count();
+    pod(name).is_some_and(|pod| pod.deleting && pod.node_silent_since.is_none())
+        && !stops(view.record.primary())
+        && view.mode_of(name) == Mode::Synchronous
+        && view.primary().is_some_and(|own| others() >= own.commit_quorum.max(1) as usize)
+}
+
+/// Suspends the copies of such a secondary. A clean shutdown does not end its session, so commits
+/// would wait for the session timeout (observed on SQL Server 2025).
+pub fn before_stop(view: &View<'_>, record: &mut Election) -> Vec<Step> {
+    let is_due = |name: &&ReplicaName| {
+        view.record.resumable.contains(*name) && may_stop_unnoticed(view, name)
+    };
+    let has_copies = view.primary().is_some_and(|own| !own.databases.is_empty());
+    record
+        .suspended
+        .extend(view.synchronized_secondaries().filter(|_| has_copies).filter(is_due).cloned());
+    let chosen = copies(view).filter(|(name, _, copy)| {
+        record.suspended.contains(*name) && is_due(name) && !copy.suspended
+    });
+    let epoch = view.record.epoch;
+    chosen
+        .map(|(name, database, _)| Step::Suspend {
+            replica: name.clone(),
+            database: database.clone(),
+            epoch,
+        })
+        .collect()
+}
+
+/// Whether the operator has suspended the copies of a replica, and nothing has happened to them since.
+fn is_own(view: &View<'_>, name: &ReplicaName) -> bool {
+    view.record.suspended.contains(name) && view.record.resumable.contains(name)
+}
+
+pub const fn lacks_room(volume: &Volume) -> bool {
+    volume.free < MIN_FREE_BYTES_TO_RESUME
+}
+
+/// Whether RESUME may cure the copies that an error has suspended, as it does after a full volume
+/// (observed on SQL Server 2025).
+fn may_be_cured(view: &View<'_>, name: &ReplicaName) -> bool {
+    let volume = view.observation.space.of_suspended.get(name);
+    volume.is_some_and(|volume| !lacks_room(volume))
+        && view.record.resumable.contains(name)
+        && !pages::is_damaged(view.observation, name)
+        && crate::decide::health::damaged_databases(view.observation, name).is_empty()
 }
 
 /// Whether an update resumes a replica's copies, which it suspends while versions differ. RESUME
@@ -68,7 +133,8 @@ fn is_resumed_by_update(view: &View<'_>, name: &ReplicaName) -> bool {
 /// Whether the operator resumes a copy of which SQL Server no longer says why it is suspended.
 fn is_resumed_after_restart(view: &View<'_>, name: &ReplicaName) -> bool {
     let is_allowed = view.record.may_discard() && view.record.resumable.contains(name);
-    name != view.record.primary() && (is_allowed || is_resumed_by_update(view, name))
+    name != view.record.primary()
+        && (is_allowed || is_own(view, name) || is_resumed_by_update(view, name))
 }
 
 /// Whether a copy may have commits that the primary lacks.
@@ -82,7 +148,8 @@ pub fn by_person<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a DatabaseNam
     copies_where(view, name, |copy| {
         let is_left_alone =
             !may_have_own_commits(view, name, copy) && !is_resumed_after_restart(view, name);
-        copy.is_suspended_by_person() || copy.suspended_for_unknown_reason && is_left_alone
+        copy.is_suspended_by_person() && !is_own(view, name)
+            || copy.suspended_for_unknown_reason && is_left_alone
     })
 }
 
@@ -153,20 +220,34 @@ pub fn own_commits_in_words(view: &View<'_>) -> Option<String> {
 }
 
 /// Resumes copies that a forced failover suspended, if the user allowed it in the `Failover`, and
-/// copies that SQL Server suspended during an update of the pods.
+/// copies that lose nothing by it.
 pub fn resume(view: &View<'_>) -> Vec<Step> {
-    let chosen = copies(view).filter(|(name, _, copy)| {
-        let is_harmless = copy.suspended_for_unknown_reason && is_resumed_after_restart(view, name)
-            || copy.suspended_by_server && is_resumed_by_update(view, name);
-        is_given_up(view, copy) || is_harmless && !is_older(view, name)
-    });
-    let steps = chosen.map(|(name, database, copy)| Step::Resume {
-        replica: name.clone(),
-        database: database.clone(),
-        epoch: view.record.epoch,
-        left_behind: copy.left_behind,
-    });
-    steps.collect()
+    let step = |(name, database, copy): (&ReplicaName, &DatabaseName, _)| {
+        let cause = cause_to_resume(view, name, copy)?;
+        let epoch = view.record.epoch;
+        Some(Step::Resume { replica: name.clone(), database: database.clone(), epoch, cause })
+    };
+    copies(view).filter_map(step).collect()
+}
+
+fn cause_to_resume(
+    view: &View<'_>,
+    name: &ReplicaName,
+    copy: &GroupDatabase,
+) -> Option<Suspension> {
+    if is_given_up(view, copy) {
+        Some(Suspension::LeftBehind)
+    } else if is_older(view, name) || is_own(view, name) && may_stop_unnoticed(view, name) {
+        None
+    } else if copy.is_suspended_by_person() {
+        is_own(view, name).then_some(Suspension::Own)
+    } else if copy.suspended_for_unknown_reason && is_resumed_after_restart(view, name)
+        || copy.suspended_by_server && is_resumed_by_update(view, name)
+    {
+        Some(Suspension::Restart)
+    } else {
+        (copy.suspended_by_server && may_be_cured(view, name)).then_some(Suspension::Error)
+    }
 }
 
 /// Whether a replica has an older version of SQL Server than the primary.

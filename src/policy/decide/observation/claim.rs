@@ -45,6 +45,9 @@ pub struct SpaceFacts {
     pub of_production: Claims,
     /// The primary's logs that take more than a tenth of their volume.
     pub large_logs: Vec<LargeLog>,
+    /// The fullest volume of each replica on which an error has suspended a copy.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub of_suspended: BTreeMap<crate::model::ReplicaName, super::Volume>,
     /// An expansion was requested seconds ago.
     #[serde(default)]
     pub was_just_expanded: bool,

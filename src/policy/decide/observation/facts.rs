@@ -3,8 +3,8 @@
 use crate::{
     decide::Election,
     model::{
-        DatabaseName, LoginName, Mode, ReplicaName, Role, SecondaryConnections, SequenceNumber,
-        format::Format, replica::SYNCHRONIZED, upgrade::FenceFacts,
+        DatabaseName, GroupName, LoginName, Mode, ReplicaName, Role, SecondaryConnections,
+        SequenceNumber, format::Format, replica::SYNCHRONIZED, upgrade::FenceFacts,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -164,7 +164,13 @@ pub struct GroupFacts {
     pub copied_from: Option<String>,
     /// A distributed AG that `spec.geo` of an earlier release has made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub geo_link: Option<crate::model::GroupName>,
+    pub geo_link: Option<GroupName>,
+    /// SQL Server shows no role, so `role` is only a guess.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hides_role: bool,
+    /// Quorate's distributed AGs in which the instance has a role.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub links: BTreeMap<GroupName, Role>,
     /// The members of the group, with what this instance knows about each.
     pub members: BTreeMap<ReplicaName, Member>,
     /// The values are boxed to save memory: a `BTreeMap` reserves room for eleven of them, even if
@@ -230,6 +236,9 @@ pub struct GroupDatabase {
     /// them.
     #[serde(default)]
     pub seeding: BTreeSet<ReplicaName>,
+    /// Whether a seeding is filling the local copy. Only a secondary knows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_arriving: bool,
     /// The replicas to which the last copy failed, each with SQL Server's reason. Only a primary
     /// knows them.
     #[serde(default)]

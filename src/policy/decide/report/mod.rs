@@ -11,7 +11,7 @@ pub mod warnings;
 pub use super::condition::Condition;
 
 use super::{
-    Election, Observation, Plan, Reason, Step,
+    Election, Observation, Plan, Reason,
     backup::restore,
     desired,
     diagnose::View,
@@ -310,38 +310,11 @@ fn below_commit_quorum(view: &View<'_>) -> Option<Message> {
         .count() as u32;
     (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
         let quorum = own.commit_quorum;
-        let cause = format!(
+        Message::from(format!(
             "{there} synchronized secondaries, commit quorum {quorum}: writes get error 988 until \
              {quorum} are synchronized"
-        );
-        Message::from(cause).and(idle_copies(view))
+        ))
     })
-}
-
-/// What a user can do if a copy needs new log to become synchronized, while SQL Server refuses to
-/// write any.
-fn idle_copies(view: &View<'_>) -> Message {
-    let idle = databases::checkpoints(view).into_iter().filter_map(|step| match step {
-        Step::Checkpoint { database, .. } => {
-            Some(format!("USE {}; CHECKPOINT;", database.quoted()))
-        }
-        _ => None,
-    });
-    let statements: Vec<_> = idle.collect();
-    if statements.is_empty() {
-        return Message::default();
-    }
-    Message::with_remedy(
-        "a connected secondary is waiting for new log, which SQL Server refuses to write \
-         (CHECKPOINT, error 988)",
-        format!(
-            "stop the clients, then run on {}, in one batch: ALTER AVAILABILITY GROUP {} SET \
-             (REQUIRED_SYNCHRONIZED_SECONDARIES_TO_COMMIT = 0); {}",
-            view.record.primary(),
-            view.observation.group.name.quoted(),
-            statements.join(" ")
-        ),
-    )
 }
 
 fn synchronization(

@@ -44,6 +44,7 @@ const SETTINGS: &[(&str, Values)] = &[
     ("memory.disablememorypressure", Values::Boolean),
     ("memory.enablecontainersharedmemory", Values::Boolean),
     ("memory.memory_optimized", Values::Boolean),
+    ("memory.memorylimitmb", Values::Number),
     ("network.aad*", Values::Any),
     ("network.disablesssd", Values::Boolean),
     ("network.enablekdcfromkrb5conf", Values::Boolean),

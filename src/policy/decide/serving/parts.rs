@@ -11,8 +11,8 @@ use crate::{
         maintain::{
             commit_quorum, databases, fence, geo_link, held_log,
             housekeeping::{self, is_stored, store_settled},
-            membership, passwords, rejoin, removed, requirements, routing, session_timeout, setup,
-            suspended,
+            membership, old_links, partial_copies, passwords, rejoin, removed, requirements,
+            routing, session_timeout, setup, suspended,
         },
         managed::{self, spec_login},
         only_copies,
@@ -47,6 +47,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, group_role),
     (Runs::Always, late_commits),
     (Runs::Always, suspended_copies),
+    (Runs::Always, partial_copies::plan),
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),
@@ -56,6 +57,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, services),
     (Runs::Always, twin_link),
     (Runs::Always, |view, _| PartPlan::work(geo_link::give_up(view).unwrap_or_default())),
+    (Runs::Always, |view, _| old_links::plan(view)),
     (Runs::Always, |view, _| fence::plan(view)),
 ];
 
@@ -131,7 +133,7 @@ fn late_commits(view: &View<'_>, record: &mut Election) -> PartPlan {
 
 fn suspended_copies(view: &View<'_>, record: &mut Election) -> PartPlan {
     suspended::remember(view, record, |name| databases::is_in_order(view, name));
-    PartPlan::work(suspended::resume(view))
+    PartPlan::work(suspended::resume(view).into_iter().chain(suspended::before_stop(view, record)))
 }
 
 fn stored_record(view: &View<'_>, record: &mut Election) -> PartPlan {

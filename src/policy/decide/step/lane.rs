@@ -33,6 +33,7 @@ impl PlanStep for Step {
             | Self::RestartEndpoint { replica, .. }
             | Self::Follow { replica, .. }
             | Self::FollowEarly { replica, .. }
+            | Self::FollowAgain { replica, .. }
             | Self::Leave { replica, .. }
             | Self::Failover { replica, .. }
             | Self::SetFence { replica, .. }
@@ -40,6 +41,7 @@ impl PlanStep for Step {
             Self::SetCommitQuorum { .. } => ("commit quorum".into(), Needs::Record),
             Self::RecoverCopy { database, .. }
             | Self::JoinOldCopy { database, .. }
+            | Self::Suspend { database, .. }
             | Self::Resume { database, .. } => (format!("database {database}"), Needs::Record),
             Self::DropClonedCopy { proof, .. } | Self::DropOldCopy { proof, .. } => {
                 (format!("database {}", proof.copy.database), Needs::Record)

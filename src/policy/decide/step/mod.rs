@@ -10,6 +10,7 @@ use super::{
     Election, Reason,
     distributed::{DropAs, LinkStep},
     proof::Proof,
+    repetition::Repetition,
 };
 use crate::model::{
     ActiveUpgrade, DatabaseName, Fence, GroupName, LoginName, Mode, ReplicaName,
@@ -127,6 +128,9 @@ pub enum Step {
     /// The same on a secondary while the candidate is still being promoted. Nothing relies on its
     /// effect: a secondary that is not connected after the promotion gets [`Step::Follow`].
     FollowEarly { replica: ReplicaName, epoch: u64 },
+    /// The same on a secondary that is connected to the primary, and does not synchronize. The
+    /// statement has no effect on the copies until there is a connection.
+    FollowAgain { replica: ReplicaName, epoch: u64 },
     /// `OFFLINE`, then `DROP AVAILABILITY GROUP`, on a secondary that has to join the group again.
     /// The instance refuses it if it is PRIMARY.
     Leave {
@@ -184,14 +188,11 @@ pub enum Step {
     AllowContained { replica: ReplicaName },
     /// `CHECKPOINT` in a database, on the primary.
     Checkpoint { replica: ReplicaName, database: DatabaseName },
-    /// `SET HADR RESUME` on a secondary. SQL Server discards what only this copy has.
-    Resume {
-        replica: ReplicaName,
-        database: DatabaseName,
-        epoch: u64,
-        /// Whether a forced failover suspended the copy. Otherwise SQL Server did so by itself.
-        left_behind: bool,
-    },
+    /// `SET HADR SUSPEND` on a secondary, so that commits do not wait for it while it stops.
+    Suspend { replica: ReplicaName, database: DatabaseName, epoch: u64 },
+    /// `SET HADR RESUME` on a secondary, if the copy is still suspended for this cause. SQL Server
+    /// discards what only this copy has.
+    Resume { replica: ReplicaName, database: DatabaseName, epoch: u64, cause: Suspension },
     /// Create the login of an application, or set its password if it exists.
     EnsureLogin {
         replica: ReplicaName,
@@ -283,7 +284,49 @@ pub enum Step {
     EmitEvent { reason: Reason, message: String },
 }
 
+/// Why a copy is suspended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Suspension {
+    /// A forced failover has left it behind.
+    LeftBehind,
+    /// [`Step::Suspend`]
+    Own,
+    /// A restart or another version, which are over now.
+    Restart,
+    /// An error, such as a full volume, that may come back.
+    Error,
+}
+
 impl Step {
+    pub fn repetition(&self) -> Repetition {
+        match self {
+            Self::CreateGroup { .. }
+            | Self::CreateGroupFor { .. }
+            | Self::AddReplica { .. }
+            | Self::RemoveReplica { .. }
+            | Self::SetMode { .. }
+            | Self::SetConnections { .. }
+            | Self::SetSessionTimeout { .. }
+            | Self::SetSeeding { .. }
+            | Self::SetCommitQuorum { .. }
+            | Self::Offline { .. }
+            | Self::Follow { .. }
+            | Self::AddDatabase { .. }
+            | Self::JoinOldCopy { .. }
+            | Self::Suspend { .. }
+            | Self::Resume { .. } => Repetition::UntilSeen,
+            Self::Join { .. } | Self::FollowAgain { .. } => Repetition::Remedy,
+            Self::Checkpoint { .. } => Repetition::EverySecond,
+            Self::Cutover { step, .. } => step.repetition(),
+            Self::Link { step, .. } => step.repetition(),
+            Self::Twin { step, .. } => match &**step {
+                TwinStep::Shared(step) | TwinStep::Change { change: step, .. } => step.repetition(),
+                _ => Repetition::AtOnce,
+            },
+            _ => Repetition::AtOnce,
+        }
+    }
+
     /// `Some` for a step that drops a copy.
     pub fn proof(&self) -> Option<&Proof> {
         match self {
@@ -297,11 +340,10 @@ impl Step {
         }
     }
 
-    /// Drops a link that this group leads, or has led.
-    pub fn drop_link(replica: &ReplicaName, link: &GroupName, is_primary: bool) -> Self {
-        let as_what = if is_primary { DropAs::Leading } else { DropAs::Leftover };
-        let step = Box::new(LinkStep::DropLink { link: link.clone(), as_what });
-        Self::Link { replica: replica.clone(), step }
+    /// Drops a link that this group leads.
+    pub fn drop_link(primary: &ReplicaName, link: &GroupName) -> Self {
+        let step = Box::new(LinkStep::DropLink { link: link.clone(), as_what: DropAs::Leading });
+        Self::Link { replica: primary.clone(), step }
     }
 
     /// Restarts an instance, and says why in an event.
@@ -367,6 +409,7 @@ impl Step {
             | Self::RestartEndpoint { replica, .. }
             | Self::Follow { replica, .. }
             | Self::FollowEarly { replica, .. }
+            | Self::FollowAgain { replica, .. }
             | Self::Leave { replica, .. }
             | Self::Failover { replica, .. }
             | Self::StoreSettled { replica, .. }
@@ -380,6 +423,7 @@ impl Step {
             | Self::DropUnfinishedImport { replica }
             | Self::DisableSa { replica }
             | Self::Checkpoint { replica, .. }
+            | Self::Suspend { replica, .. }
             | Self::Resume { replica, .. }
             | Self::EnsureLogin { replica, .. }
             | Self::EnsureUsers { replica, .. }

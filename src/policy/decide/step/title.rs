@@ -55,7 +55,9 @@ impl Step {
             Self::StopEndpoint { .. } => "stopping the endpoint",
             Self::Offline { .. } => "taking the replica OFFLINE",
             Self::StartEndpoint { .. } => "starting the endpoint",
-            Self::Follow { .. } | Self::FollowEarly { .. } => "becoming secondary",
+            Self::Follow { .. } | Self::FollowEarly { .. } | Self::FollowAgain { .. } => {
+                "becoming secondary"
+            }
             Self::Leave { .. } => "leaving the availability group",
             Self::Failover { .. } => "becoming primary",
             Self::StoreSettled { .. } => "storing the election",
@@ -74,6 +76,7 @@ impl Step {
             Self::DisableSa { .. } => "disabling sa",
             Self::AllowContained { .. } => "allowing contained databases",
             Self::Checkpoint { database, .. } => &format!("CHECKPOINT in database {database}"),
+            Self::Suspend { database, .. } => &format!("suspending database {database}"),
             Self::Resume { database, .. } => &format!("resuming database {database}"),
             Self::EnsureLogin { login, .. } => &format!("creating login {login}"),
             Self::EnsureUsers { login, .. } => &format!("creating users for login {login}"),

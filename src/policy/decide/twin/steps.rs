@@ -31,6 +31,7 @@ use crate::{
         observation::twin::{Heartbeat, OwnInstance, Row},
         role,
         step::twin::TwinStep,
+        timing::CHECKPOINT_DELAY,
         twin,
     },
     model::{
@@ -59,7 +60,7 @@ pub fn steps(view: &View<'_>, is_stored: bool) -> Vec<Step> {
     if observation.twin_spec().is_none()
         && pair.is_none_or(|pair| pair.record.state.takes_writes() && !pair.record.required)
     {
-        return fresh().flat_map(|(name, instance)| remove_twin(view, name, instance)).collect();
+        return fresh().flat_map(|(name, instance)| remove_twin(name, instance)).collect();
     }
     let row = row(view);
     let mut steps = Vec::new();
@@ -235,10 +236,9 @@ pub fn knows_twin(instance: &OwnInstance) -> bool {
 
 /// Removes the twin's distributed AG, certificates and login from an instance, after `spec.twin`
 /// was removed.
-fn remove_twin(view: &View<'_>, name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
+fn remove_twin(name: &ReplicaName, instance: &OwnInstance) -> Vec<Step> {
     let links = instance.facts.links.keys().filter(|link| link_number(link).is_some());
-    let leads = name == view.record.primary();
-    let drop = |link: &GroupName| Step::drop_link(name, link, leads);
+    let drop = |link: &GroupName| Step::drop_link(name, link);
     let login = instance.admits.is_some().then_some(TwinStep::Forget);
     let others = trust(instance, None).into_iter().chain(login);
     links.map(drop).chain(others.map(|step| on(name, step))).collect()
@@ -318,9 +318,12 @@ fn link_steps(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) -> Ve
             steps.extend(step.map(change).or_else(|| set_mode(pair)));
             steps.extend(instance.facts.seed_again(link, &record.twin).map(TwinStep::Shared));
             // A required link refuses writes until it is SYNCHRONIZED, and was synchronous before.
-            let may_write = record.state.takes_writes() && !record.required;
+            let since = u128::from(pair.observation.at.abs_diff(record.since));
+            let is_fenced =
+                record.state == TwinState::Fencing && since >= CHECKPOINT_DELAY.as_millis();
+            let may_write = (record.state.takes_writes() || is_fenced) && !record.required;
             if may_write && pair.twin_is(TwinState::Following).is_some() {
-                steps.extend(instance.facts.checkpoints(link).map(TwinStep::Shared));
+                steps.extend(instance.facts.checkpoints(link, is_fenced).map(TwinStep::Shared));
             }
             for database in copies::joining(pair) {
                 steps.push(change(LinkStep::JoinCopy {
@@ -352,8 +355,7 @@ fn drop_outdated(pair: &Pair<'_>, name: &ReplicaName, instance: &OwnInstance) ->
     let record = pair.record;
     let is_primary = name == pair.primary();
     let leader = pair.twin_is(TwinState::Leading);
-    // A secondary drops an outdated distributed AG only after the primary has. Otherwise the
-    // primary would replicate that AG to the secondary again.
+    // The copies of a secondary stay until the primary has dropped their distributed AG.
     let waits = !is_primary && pair.links().any(|(number, ..)| number != record.link);
     if !record.state.leads() && leader.is_none() || waits {
         return vec![];

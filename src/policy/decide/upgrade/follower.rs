@@ -57,11 +57,11 @@ pub fn plan(observation: &UpgradeObservation) -> Plan {
     }
 }
 
-/// A former leader drops the link of its own attempt on each replica that returns. With it,
+/// A former leader drops the link of its own attempt when it returns. With it,
 /// production could not follow its twin.
 fn old_links(observation: &UpgradeObservation) -> Vec<Action> {
     let production = observation.production.found.as_ref();
-    production.map(|group| links::drops(group, &observation.link())).unwrap_or_default()
+    production.map(|group| links::drops(group, &observation.desired.uid)).unwrap_or_default()
 }
 
 /// The promotion of the other region's stage may suspend the copies here. Their own loop would find

@@ -113,7 +113,8 @@ pub fn synchronize(view: &UpgradeView<'_>, window: ReadOnlyWindow) -> Plan {
         ..view.record_in(UpgradeStep::Terminating)
     };
     let message = "the stage is in sync, with the barrier in every database";
-    Plan::write(record, Reason::Terminating, message).wave(drops(view.production, &view.link()))
+    Plan::write(record, Reason::Terminating, message)
+        .wave(drops(view.production, &view.observation.desired.uid))
 }
 
 /// Opens the stage's databases, and checks that they show the barrier. Every pass concludes from the
@@ -127,7 +128,7 @@ pub fn terminate(view: &UpgradeView<'_>, barrier: &Barrier) -> Plan {
         return view.unreachable("the stage's primary is unreachable");
     };
     let link = view.link();
-    let cuts = drops(view.stage, &link);
+    let cuts = drops(view.stage, &view.observation.desired.uid);
     let marks = match stage_marks(view, forwarder, on_stage) {
         Ok(marks) => marks,
         Err(plan) => return plan,

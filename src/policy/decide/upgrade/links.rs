@@ -2,27 +2,37 @@
 
 use super::{Action, DropAs, LinkProbe, LinkStep, observation::Participant, view::sql};
 use crate::{
-    decide::distributed::CopyFacts,
+    decide::distributed::{CopyFacts, is_link_of},
     model::{DatabaseName, GroupName, ReplicaName, twin::link_number},
 };
+use std::collections::BTreeSet;
 
-/// Drops a link on the replicas of the side that leads, where its definition still exists. The
-/// primary comes first.
-pub fn drops(group: &Participant, link: &GroupName) -> Vec<Action> {
-    drops_as(group, link, DropAs::Leading)
+/// Drops the links of an upgrade's attempts on the side that leads. Only its primary has them.
+pub fn drops(group: &Participant, upgrade: &str) -> Vec<Action> {
+    drops_as(group, |link| is_link_of(upgrade, link), DropAs::Leading)
 }
 
-/// Does the same, where the caller says what is dropped with the primary's definition.
-pub fn drops_as(group: &Participant, link: &GroupName, primary: DropAs) -> Vec<Action> {
-    let having = group.facts.iter().filter(|(_, facts)| facts.links.contains_key(link));
-    let drop = |name: &ReplicaName, as_what| {
+/// Does the same for any links, where the caller says what is dropped with them.
+pub fn drops_as(
+    group: &Participant,
+    is_chosen: impl Fn(&GroupName) -> bool,
+    as_what: DropAs,
+) -> Vec<Action> {
+    let all = group.facts.iter().filter(|(_, facts)| facts.leads());
+    let all = all.flat_map(|(name, facts)| facts.links.keys().map(move |link| (name, link)));
+    let drop = |(name, link): (_, &GroupName)| {
         sql(group, name, LinkStep::DropLink { link: link.clone(), as_what })
     };
-    let (leading, others): (Vec<_>, Vec<_>) = having.partition(|(_, facts)| facts.leads());
-    if leading.is_empty() {
-        return others.into_iter().map(|(name, _)| drop(name, DropAs::Leftover)).collect();
-    }
-    leading.into_iter().map(|(name, _)| drop(name, primary)).collect()
+    all.filter(|(_, link)| is_chosen(link)).map(drop).collect()
+}
+
+/// The links that may be listed where a script runs. Each replica may become primary, and still
+/// lists the links that its group has dropped.
+pub fn known_to_script(stage: &Participant, own: GroupName) -> Vec<GroupName> {
+    let listed = stage.facts.values().flat_map(|facts| facts.listed_links.iter().cloned());
+    let of_twin = stage.facts.values().flat_map(to_twin);
+    let all: BTreeSet<_> = listed.chain(of_twin).chain([own]).collect();
+    all.into_iter().collect()
 }
 
 /// Resumes copies that a promotion left suspended, on replicas of the group that answer. The
@@ -61,7 +71,7 @@ pub fn to_twin(facts: &LinkProbe) -> impl Iterator<Item = GroupName> {
 }
 
 /// A link of a group that is neither the upgrade's own nor one to a twin.
-pub fn foreign<'a>(group: &'a Participant, own: &GroupName) -> Option<&'a GroupName> {
+pub fn foreign<'a>(group: &'a Participant, upgrade: &str) -> Option<&'a GroupName> {
     let mut links = group.facts.values().flat_map(|facts| facts.links.keys());
-    links.find(|link| *link != own && link_number(link).is_none())
+    links.find(|link| !is_link_of(upgrade, link) && link_number(link).is_none())
 }

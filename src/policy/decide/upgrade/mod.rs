@@ -255,11 +255,11 @@ fn groups_missing(observation: &UpgradeObservation) -> Plan {
 /// Reports how the upgrade ended, or begins another attempt if something was corrected after a
 /// rollback.
 fn over(observation: &UpgradeObservation, record: &Record) -> Plan {
-    // Replicas that did not answer when the link was dropped still have its definition.
+    // A link may come back with a failover.
     let stage = observation.stage.found.iter().filter(|_| record.step == UpgradeStep::Succeeded);
     let groups = observation.production.found.iter().chain(stage);
-    let link = observation.link();
-    let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, &link)).collect();
+    let uid = &observation.desired.uid;
+    let leftovers: Vec<_> = groups.flat_map(|group| links::drops(group, uid)).collect();
     if let Some(plan) = retry::if_corrected(observation, record) {
         // Another attempt may wait for a person. Production must not keep the link that long.
         return if plan.is_empty() { plan.wave(leftovers) } else { plan };

@@ -344,7 +344,7 @@ impl UpgradeObservation {
 
     /// The distributed AG between production and the stage.
     pub fn link(&self) -> GroupName {
-        link_name(&self.desired.uid)
+        link_name(&self.desired.uid, self.record.as_ref().and_then(|it| it.link).unwrap_or(1))
     }
 
     /// The record of an attempt that this object has made itself, and not only heard of.

@@ -44,6 +44,8 @@ impl UpgradeStep {
 pub struct Record {
     /// Number of the attempt, starting at 1.
     pub attempt: u32,
+    /// The number in the name of this attempt's distributed AG. `None`: the name has none.
+    pub link: Option<u32>,
     pub step: UpgradeStep,
     /// When that step began, in milliseconds since 1970.
     pub since: i64,
@@ -263,6 +265,7 @@ impl Record {
     pub fn first(attempt: u32, inputs: Inputs, at: i64) -> Self {
         Self {
             attempt,
+            link: (attempt > 1).then_some(attempt),
             step: UpgradeStep::PreparingStage,
             since: at,
             took: Vec::new(),

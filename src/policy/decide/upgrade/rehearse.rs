@@ -222,7 +222,7 @@ impl RehearsalRun<'_> {
                 };
                 let barrier = self.token();
                 let completion = Mark::Completion.value(&view.observation.desired.name, &barrier);
-                let links = links::to_twin(self.facts).chain([view.link()]).collect();
+                let links = links::known_to_script(view.stage, view.link());
                 let order = ScriptOrder {
                     database,
                     barrier,

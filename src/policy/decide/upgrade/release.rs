@@ -174,9 +174,17 @@ fn unchanged(
             Writes::None => continue,
             Writes::Last { .. } if may_be_marked => continue,
             Writes::Last { lsn, name } => {
+                let is_of_readers =
+                    crate::model::version::major(&on_production.server.version) >= Some(17);
+                let hint = match is_of_readers {
+                    true => {
+                        "; if readers' statistics were stored, turn that off with trace flag 15608"
+                    }
+                    false => "",
+                };
                 format!(
                     "{database} on {primary} committed at {lsn} (transaction {name:?}), after the \
-                     barrier at {last}"
+                     barrier at {last}{hint}"
                 )
             }
             Writes::Gone => format!(

@@ -10,7 +10,7 @@ use super::{
     view::sql,
 };
 use crate::{
-    decide::distributed::RESTORING,
+    decide::distributed::{RESTORING, is_link_of},
     model::{ActiveUpgrade, DatabaseName, GroupName, Role, Slot},
 };
 use std::collections::BTreeSet;
@@ -51,19 +51,18 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
     else {
         return Some(preflight(observation, record.attempt + 1));
     };
-    let link = observation.link();
-    if let Some(other) = links::foreign(stage, &link) {
+    let uid = &observation.desired.uid;
+    if let Some(other) = links::foreign(stage, uid) {
         let message = format!(
             "the stage's databases are in distributed AG {other}; before another attempt, run DROP \
-             AVAILABILITY GROUP {} on each replica of {}",
+             AVAILABILITY GROUP {} on the primary of {}",
             other.quoted(),
             stage.name
         );
         return Some(Plan::new(Reason::StageKept, message));
     }
-    let all =
-        [left(production, &link, &BTreeSet::new()), left(stage, &link, &record.inputs.databases)]
-            .concat();
+    let all = [left(production, uid, &BTreeSet::new()), left(stage, uid, &record.inputs.databases)]
+        .concat();
     if let Some(plan) = superseded::prove(observation, record, stage).filter(|_| !all.is_empty()) {
         return Some(plan);
     }
@@ -93,7 +92,7 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
         let message = "waiting for the stage to disconnect from its twin";
         return Some(Plan::new(Reason::Emptying, message));
     }
-    let mut steps = links::drops(production, &link);
+    let mut steps = links::drops(production, uid);
     if steps.is_empty() {
         let judge = |facts: &LinkProbe, name: &DatabaseName| {
             superseded::proof(observation, record, facts, name)
@@ -101,7 +100,7 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
         steps.extend(transport::of(record).drop_left_over(observation, stage, record, &judge));
     }
     if steps.is_empty() {
-        steps.extend(empties(observation, stage, &link, record));
+        steps.extend(empties(observation, stage, record));
     }
     Some(emptying(record.attempt + 1, &all, steps))
 }
@@ -119,31 +118,29 @@ fn emptying(attempt: u32, left: &[String], steps: Vec<Action>) -> Plan {
 }
 
 /// Says what a group still has from the last attempt: the link, and databases.
-fn left(group: &Participant, link: &GroupName, databases: &BTreeSet<DatabaseName>) -> Vec<String> {
+fn left(group: &Participant, upgrade: &str, databases: &BTreeSet<DatabaseName>) -> Vec<String> {
     let mut left = Vec::new();
     for (name, facts) in &group.facts {
-        left.extend(
-            facts.links.contains_key(link).then(|| format!("the distributed AG on {name}")),
-        );
+        let is_linked = facts.links.keys().any(|link| is_link_of(upgrade, link));
+        left.extend(is_linked.then(|| format!("the distributed AG on {name}")));
         let copies = databases.iter().filter(|database| facts.databases.contains_key(*database));
         left.extend(copies.map(|database| format!("{database} on {name}")));
     }
     left
 }
 
-/// Drops the links first, beginning with the primary's, then the databases. Once the primary has
-/// dropped a database, the copies on its secondaries are RESTORING.
-fn empties(
-    observation: &UpgradeObservation,
-    stage: &Participant,
-    link: &GroupName,
-    record: &Record,
-) -> Vec<Action> {
-    let leading = stage.facts.values().find(|facts| facts.leads());
-    let role = leading.and_then(|facts| facts.links.get(link)).map(|link| link.role);
-    let promoted = role == Some(Role::Primary);
-    let mut steps =
-        links::drops_as(stage, link, if promoted { DropAs::Leading } else { DropAs::Abandoned });
+/// Drops the links first, then the databases. Once the primary has dropped a database, the copies on
+/// its secondaries are RESTORING.
+fn empties(observation: &UpgradeObservation, stage: &Participant, record: &Record) -> Vec<Action> {
+    let drops = |is_promoted: bool, as_what| {
+        let is_chosen = |link: &GroupName| {
+            let leading = stage.facts.values().find_map(|facts| facts.links.get(link));
+            is_link_of(&observation.desired.uid, link)
+                && leading.is_some_and(|link| link.role == Role::Primary) == is_promoted
+        };
+        links::drops_as(stage, is_chosen, as_what)
+    };
+    let mut steps = [drops(true, DropAs::Leading), drops(false, DropAs::Abandoned)].concat();
     if !steps.is_empty() {
         return steps;
     }

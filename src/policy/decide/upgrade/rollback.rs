@@ -56,7 +56,7 @@ pub fn roll(view: &UpgradeView<'_>) -> Plan {
     let database = traffic::database(observation, Slot::Production)
         .filter(|_| view.record.cutover.has_switched());
     let mut steps: Vec<_> = database.into_iter().chain(service).collect();
-    steps.extend(links::drops(view.production, &view.link()));
+    steps.extend(links::drops(view.production, &observation.desired.uid));
     if view.claimed_fence().is_some() || view.production.readers {
         return waits("waiting for production to be writable").wave(steps);
     }

@@ -40,13 +40,13 @@ pub fn remark(view: &UpgradeView<'_>) -> String {
     }
 }
 
-fn order(view: &UpgradeView<'_>, primary: &LinkProbe) -> Option<ScriptOrder> {
+fn order(view: &UpgradeView<'_>) -> Option<ScriptOrder> {
     Some(ScriptOrder {
         database: database(view)?.clone(),
         barrier: view.token(),
         completion: view.value(Mark::Completion),
         hash: view.record.inputs.script.clone(),
-        links: links::to_twin(primary).collect(),
+        links: links::known_to_script(view.stage, view.link()),
         lent: None,
         waits: None,
     })
@@ -58,8 +58,8 @@ pub fn late_start(view: &UpgradeView<'_>) -> Option<Action> {
     let is_late = view.record.starts_late || !view.observation.desired.script.starts_early();
     let is_valid = matches!(view.observation.script, ScriptFacts::Ready(_))
         && view.observation.desired.script != Script::Nothing;
-    let primary = view.stage.primary_facts().filter(|_| is_late && is_valid)?;
-    order(view, primary).map(Action::RunScript)
+    view.stage.primary_facts().filter(|_| is_late && is_valid)?;
+    order(view).map(Action::RunScript)
 }
 
 /// The IDs of the pods that wait on this instance.
@@ -74,7 +74,7 @@ fn waiting<'a>(view: &UpgradeView<'_>, facts: &'a LinkProbe) -> Vec<&'a str> {
 pub fn prepare(view: &UpgradeView<'_>) -> Option<Plan> {
     let desired = &view.observation.desired;
     let primary = view.stage.primary_facts().filter(|_| desired.script.starts_early())?;
-    let order = order(view, primary)?;
+    let order = order(view)?;
     let id = hash(&serde_json::json!([order, desired.script, desired.script_time]).to_string());
     let waiting = waiting(view, primary);
     let starting =
@@ -152,7 +152,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
     let Some((primary, its)) = view.stage.primary() else {
         return view.unreachable("the stage's primary is unreachable");
     };
-    let Some(order) = order(view, its) else {
+    let Some(order) = order(view) else {
         return give_up(view, Reason::StageLost, "production's group has no databases");
     };
     let is_marked = its.has_mark(&order.database, Mark::Completion, &order.completion);
@@ -211,8 +211,8 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
 
 /// Lets the pod begin that waits on the stage's primary. `None`: none does.
 pub fn admit_waiting(view: &UpgradeView<'_>) -> Option<Action> {
-    let (primary, its) = view.stage.primary().filter(|(_, its)| !waiting(view, its).is_empty())?;
-    Some(admit(view, primary, &order(view, its)?))
+    let (primary, _) = view.stage.primary().filter(|(_, its)| !waiting(view, its).is_empty())?;
+    Some(admit(view, primary, &order(view)?))
 }
 
 /// Gives the script's login its rights. A pod that waits begins then.

@@ -120,7 +120,7 @@ pub fn seed_again(group: &GroupName, link: &GroupName, to: &GroupName) -> Batch 
     locked(RunAs::Act, &lines).within(30)
 }
 
-/// DROP on this instance only. Where the link is not defined, there is nothing to check.
+/// DROP on a primary. Where the instance has no role in the link, there is nothing to check.
 pub fn drop(group: &GroupName, link: &GroupName, as_what: DropAs, guard: &str) -> Batch {
     let role = |role: Role, number, why: &str| refuse_unless(&with_role(link, role), number, why);
     let guards = match as_what {
@@ -133,12 +133,11 @@ pub fn drop(group: &GroupName, link: &GroupName, as_what: DropAs, guard: &str) -
             role(Role::Secondary, guard::CHANGED, "it is not the distributed AG's secondary side"),
             not_connected(link),
         ],
-        DropAs::Outdated => vec![],
-        DropAs::Leftover => vec![only_where_it_follows(group)],
+        DropAs::Outdated => vec![only_where_it_leads(group)],
     };
     let lines = [
         guard.into(),
-        format!("IF {}\nBEGIN", is_defined(link)),
+        format!("IF {}\nBEGIN", is_here(link, "g.is_distributed = 1")),
         indented(&guards),
         format!("    DROP AVAILABILITY GROUP {};\nEND;", link.quoted()),
     ];
@@ -205,7 +204,8 @@ pub fn join_copy(group: &GroupName, link: &GroupName, database: &DatabaseName) -
     vec![only_where_it_leads(group), join, format!("DELETE {};", backup_login::mark(database))]
 }
 
-/// SET HADR RESUME, if a forced failover left the copy suspended (reason 1, and 5 after a restart).
+/// SET HADR RESUME, unless the copy is known to be suspended by a person or an error. A forced failover
+/// leaves reason 1, and a restart 5.
 /// On a forwarder, the row of its own group shows that. The value of `is_primary_replica` is not
 /// documented there, so it is not used.
 pub fn resume(group: &GroupName, database: &DatabaseName) -> Batch {
@@ -213,7 +213,8 @@ pub fn resume(group: &GroupName, database: &DatabaseName) -> Batch {
         "\
 IF EXISTS (SELECT 1 FROM sys.dm_hadr_database_replica_states AS ds
            JOIN sys.availability_groups AS g ON g.group_id = ds.group_id
-           WHERE g.name = {} AND ds.is_local = 1 AND ds.suspend_reason IN (1, 5) AND ds.database_id = DB_ID({}))
+           WHERE g.name = {} AND ds.is_local = 1 AND ds.is_suspended = 1
+               AND ISNULL(ds.suspend_reason, 5) NOT IN (0, 2, 3, 4, 6, 7, 8) AND ds.database_id = DB_ID({}))
     ALTER DATABASE {} SET HADR RESUME;",
         group.literal(),
         database.literal(),
@@ -239,7 +240,9 @@ pub fn only_where_it_is_defined(link: &GroupName) -> String {
 }
 
 pub fn only_without_links() -> String {
-    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g WHERE g.is_distributed = 1)";
+    let linked = "EXISTS (SELECT 1 FROM sys.availability_groups AS g JOIN \
+                  sys.dm_hadr_availability_replica_states AS rs ON rs.group_id = g.group_id AND \
+                  rs.is_local = 1 WHERE g.is_distributed = 1 AND rs.role IN (1, 2))";
     refuse_if(linked, guard::TAKEN, "a distributed AG exists here")
 }
 

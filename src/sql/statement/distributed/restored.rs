@@ -89,7 +89,6 @@ pub fn batches(
             add(group, database, owner, *backs_up_first)
         }
         RestoredStep::JoinRestored => join(group, database, owner),
-        RestoredStep::CheckpointRestored => vec![database::checkpoint(database)],
         RestoredStep::DropRestored(proof) => {
             let guards = match owner {
                 CopyOwner::Cutover { epoch } => vec![
@@ -204,7 +203,8 @@ fn join(group: &GroupName, database: &DatabaseName, owner: CopyOwner<'_>) -> Vec
     let lines = [
         owner.only_in_role(group, only_where_it_follows),
         owner.only_own(database),
-        block(&is(database, RESTORING), &[join, end_mark.clone()]),
+        block(&is(database, RESTORING), &[join]),
+        // The mark stays until the join shows, so that a join without effect can be repeated.
         block(&is(database, "d.replica_id IS NOT NULL"), &[end_mark]),
     ];
     before.into_iter().chain([locked(RunAs::Admin, &lines).within(30)]).collect()

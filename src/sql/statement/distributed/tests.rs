@@ -197,7 +197,7 @@ fn a_failed_seeding_is_repeated_by_turning_it_off_and_on() {
 fn a_link_is_dropped_only_as_what_it_is() {
     let drop = |as_what| text(&(stage(), LinkStep::DropLink { link: link(), as_what }));
     insta::assert_snapshot!(
-        drop(DropAs::Leading) + &drop(DropAs::Abandoned) + &drop(DropAs::Leftover)
+        drop(DropAs::Leading) + &drop(DropAs::Abandoned) + &drop(DropAs::Outdated)
     );
 }
 
@@ -393,7 +393,7 @@ fn steps(evil: &str) -> Vec<(Instance, LinkStep)> {
         (at.clone(), LinkStep::KillSessions { sessions: [(57, evil.to_string())].into() }),
     ];
     steps.extend(
-        [DropAs::Leading, DropAs::Abandoned, DropAs::Leftover]
+        [DropAs::Leading, DropAs::Abandoned, DropAs::Outdated]
             .map(|as_what| (at.clone(), LinkStep::DropLink { link: link.clone(), as_what })),
     );
     steps.extend([Mark::Barrier, Mark::Stage, Mark::Completion].map(|mark| {

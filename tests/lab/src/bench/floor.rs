@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::images;
 
 // With a dependency on the stand-in, every `cargo lab` would have to compile it first.
-#[path = "../../../standin/src/faults.rs"]
+#[path = "../../../standin/src/switches.rs"]
 #[allow(dead_code)]
 mod switches;
 

@@ -32,6 +32,8 @@ pub(super) enum Part {
     Stories,
     /// Play the table of states and acts
     States,
+    /// Play the journeys on engines that differ from the stand-in
+    Differences,
     /// Search deeply for sequences of events that lose a commit
     Search,
     /// Check the format, and lint what needs nothing compiled
@@ -40,7 +42,10 @@ pub(super) enum Part {
 
 impl Part {
     pub(super) fn needs_cluster(self) -> bool {
-        !matches!(self, Self::Stories | Self::States | Self::Search | Self::Lint)
+        !matches!(
+            self,
+            Self::Stories | Self::States | Self::Differences | Self::Search | Self::Lint
+        )
     }
 }
 
@@ -49,6 +54,7 @@ pub(super) fn only(run: &Run<'_>, part: Part) -> Result<()> {
         Part::Lint => run.step("linters", || lint::all(run.progress)),
         Part::Stories => long_stories(run),
         Part::States => states(run),
+        Part::Differences => differences(run),
         Part::Search => deep_search(run),
         Part::Faults => faults(run, &prepare(run)?),
         Part::Release => try_release(run, &trial_release(run)?, &prepare(run)?),
@@ -84,6 +90,7 @@ pub(super) fn all(run: &Run<'_>, images: &[PathBuf]) -> Result<()> {
         in_simulated_time(run, Tier::All)?;
         long_stories(run)?;
         states(run)?;
+        differences(run)?;
         deep_search(run)?;
         // Last, because it changes the source in the copy of the tree.
         mutants::kill(run, "")
@@ -205,6 +212,10 @@ fn long_stories(run: &Run<'_>) -> Result<()> {
 
 fn states(run: &Run<'_>) -> Result<()> {
     run.tests(&run.compile_all()?, "states", &["--run-ignored=only"])
+}
+
+fn differences(run: &Run<'_>) -> Result<()> {
+    run.tests(&run.compile_all()?, "differences", &["--run-ignored=only"])
 }
 
 fn deep_search(run: &Run<'_>) -> Result<()> {

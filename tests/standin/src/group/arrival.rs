@@ -21,6 +21,30 @@ pub(super) struct Arriving {
 }
 
 impl Following<'_> {
+    /// A seeding creates its copy first. If this instance restarts or the primary changes, that
+    /// copy stays RESTORING outside the group, and blocks the next seeding. Seen (E), nocentino; (N),
+    /// evariops.
+    pub(super) fn begin_copy(&mut self, database: String, size: u64) -> io::Result<Vec<Frame>> {
+        let is_free = self.shared.database(&database).is_none();
+        let is_possible = {
+            let state = self.group.state();
+            let is_own = state.partial.get(&database).is_some_and(|(from, _)| from == self.partner);
+            state.copy.may_create_databases && (is_free || is_own)
+        };
+        let has_room = size <= self.shared.free_bytes(Volume::Data).unsigned_abs();
+        if self.group.distributed || !is_possible || !has_room {
+            return Ok(vec![]);
+        }
+        self.shared.create(&database)?;
+        self.shared.set_restoring(&database, Some(uuid::Uuid::nil())).map_err(io::Error::other)?;
+        let row = Seeding::new(&database, self.partner, false, size, self.shared.now());
+        self.take(|state| {
+            state.partial.insert(database, (self.partner.into(), state.seeding.len()));
+            state.seeding.push(row);
+            Ok(vec![])
+        })
+    }
+
     pub(super) fn image(
         &mut self,
         database: String,
@@ -58,7 +82,8 @@ impl Following<'_> {
             let (granted, own) =
                 of_member.unwrap_or((state.copy.may_create_databases || reverts, false));
             let local = state.copy.local.contains(&database) && !blocks;
-            let ours = own || local || state.copy.seeding.contains(&database);
+            let begun = state.partial.remove(&database).filter(|(from, _)| from == self.partner);
+            let ours = own || local || begun.is_some() || state.copy.seeding.contains(&database);
             // The documented failure numbers plus 200, which marks the target.
             let refused = match (granted, taken && (!ours || is_stuck)) {
                 (false, _) => Some(203),
@@ -78,8 +103,12 @@ impl Following<'_> {
                 };
                 self.group.persist(state, begin).map_err(io::Error::other)?;
             }
-            state.seeding.push(row);
-            Ok((state.seeding.len() - 1, refused))
+            let index = begun.map_or(state.seeding.len(), |(_, index)| index);
+            match state.seeding.get_mut(index) {
+                Some(first) => *first = Seeding { started: first.started, ..row },
+                None => state.seeding.push(row),
+            }
+            Ok((index, refused))
         })?;
         let mut answers = Vec::new();
         if let Some(failure) = refused {

@@ -211,6 +211,9 @@ pub struct Copy {
     /// In a distributed group: the name of the local group that is its member.
     #[serde(default)]
     pub member: Option<String>,
+    /// In a distributed group: the member's primary has dropped it, and only its name is left.
+    #[serde(default)]
+    pub is_dropped: bool,
     /// Databases of the group that have a copy on this instance.
     pub local: BTreeSet<String>,
     /// Databases that are suspended on this instance, with the documented number of the reason.
@@ -229,6 +232,10 @@ pub struct Copy {
 }
 
 impl Copy {
+    pub fn is_link_of(&self, member: &str) -> bool {
+        self.member.as_deref() == Some(member) && !self.is_dropped
+    }
+
     /// Creates the first copy.
     pub fn new(config: Config, was_primary: bool) -> Self {
         Self {
@@ -238,6 +245,7 @@ impl Copy {
             may_create_databases: false,
             was_primary,
             member: None,
+            is_dropped: false,
             local: BTreeSet::new(),
             suspended: BTreeMap::new(),
             seeding: BTreeSet::new(),

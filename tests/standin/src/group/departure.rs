@@ -44,12 +44,18 @@ impl Serving<'_> {
         let switches = self.shared.faults.get();
         let rate = [switches.disk_rate, self.link_rate()].into_iter().flatten().min();
         let image = if counted > 0 { Some(self.image(&database).await?) } else { None };
+        let takes = switches.seeding_takes + time_for(counted, rate);
+        if !takes.is_zero() {
+            let (begins, limit) =
+                (Frame::SeedingBegins { database: database.name().into(), size }, self.limit());
+            send_within(&mut self.writer, &begins, limit).await?;
+        }
         self.departing.push(Departing {
             backed_up: self.shared.chain(database.name()).backed_up,
             database,
             row,
             began: Instant::now(),
-            takes: switches.seeding_takes + time_for(counted, rate),
+            takes,
             counted,
             image,
         });

@@ -247,10 +247,19 @@ pub async fn alter(
     statement: GroupStatement,
     external: bool,
 ) -> SqlResult<()> {
+    let member = shared.group(&link.me).filter(|member| member.state().role == Role::Primary);
+    // Only the member's primary has a replica of the distributed group: seen (N), lab.
+    if link.state().copy.is_dropped || member.is_none() && statement == GroupStatement::Drop {
+        return Err(super::statements::not_there(&link.name));
+    }
     if statement == GroupStatement::Drop {
+        if shared.faults.get().drop_reaches_other_side {
+            link.state().is_being_dropped = true;
+            link.touch();
+            sleep(std::time::Duration::from_millis(20)).await;
+        }
         return drop_side(shared, link);
     }
-    let member = shared.group(&link.me).filter(|member| member.state().role == Role::Primary);
     let member = member.ok_or_else(|| link.not_primary("ALTER AVAILABILITY GROUP"))?;
     match statement {
         GroupStatement::Failover => Err(Message::new(
@@ -400,6 +409,22 @@ fn later(shared: &Arc<Shared>, link: &Arc<Group>, member: &Arc<Group>, primary: 
     });
 }
 
+/// Follows a DROP on the other side.
+pub(super) fn lose_other_side(shared: &Arc<Shared>, link: &Arc<Group>) {
+    let (instance, link) = (shared.clone(), link.clone());
+    shared.spawn(async move {
+        sleep(std::time::Duration::from_secs(10)).await;
+        let is_there = instance.group(&link.name).is_some_and(|it| Arc::ptr_eq(&it, &link));
+        let is_following = link.state().role == Role::Secondary;
+        if is_there
+            && is_following
+            && let Err(error) = drop_side(&instance, &link)
+        {
+            tracing::error!(group = link.name, %error, "the distributed group was not dropped");
+        }
+    });
+}
+
 /// DROP removes the distributed group from this instance only. On the secondary side, the databases
 /// become RESTORING. On the primary side, nothing changes for them.
 fn drop_side(shared: &Arc<Shared>, link: &Arc<Group>) -> SqlResult<()> {
@@ -409,9 +434,7 @@ fn drop_side(shared: &Arc<Shared>, link: &Arc<Group>) -> SqlResult<()> {
     };
     link.end();
     let member = shared.group(&link.me);
-    // A local secondary has its copies from its own primary. Nothing changes for them either.
-    let follows = member.as_ref().is_none_or(|member| member.state().role == Role::Secondary);
-    if !follows && !primary {
+    if !primary {
         for name in &local {
             give_up(shared, link, name)?;
         }
@@ -419,7 +442,7 @@ fn drop_side(shared: &Arc<Shared>, link: &Arc<Group>) -> SqlResult<()> {
     shared.remove_group(&link.name)?;
     if let Some(member) = member {
         refresh(shared, &member);
-        if !primary && !follows {
+        if !primary {
             change_hands(shared, &member);
         }
         member.reconcile();

@@ -3,7 +3,7 @@
 
 use super::{
     arrival::Arriving,
-    config::{Config, FROM_APPLY, FROM_PARTNER, ReplicaConfig},
+    config::{Config, FROM_APPLY, FROM_PARTNER, FROM_REDO, ReplicaConfig},
     connections::{Line, Session, stopped},
     dial::leave,
     roles::{Group, State},
@@ -90,7 +90,19 @@ impl<'a> Following<'a> {
             let mut state = self.group.state();
             let told = std::mem::take(&mut state.told);
             let returns = !state.copy.local.is_empty();
-            state.idle = returns && !told && self.shared.faults.get().returns_idle;
+            let switches = self.shared.faults.get();
+            if told {
+                state.was_told_early = returns
+                    && switches.set_role_needs_connection
+                    && !state.copy.config.unmanaged
+                    && state.told_beside.as_deref() != Some(self.partner);
+            }
+            state.idle = returns && (state.was_told_early || !told && switches.returns_idle);
+            // A seeding ends with the session in which it arrived.
+            let now = self.shared.now();
+            for row in state.seeding.iter_mut().filter(|row| !row.source && row.ended.is_none()) {
+                (row.state, row.failure, row.ended) = ("FAILED", 202, Some(now));
+            }
         }
         tokio::select! {
             biased;
@@ -245,6 +257,14 @@ impl<'a> Following<'a> {
                     {
                         return Ok(vec![]);
                     }
+                    if !records.is_empty() && self.shared.has_full_volume() {
+                        // Seen (N), lab. RESUME cures it once there is room.
+                        let suspend = |copy: &mut super::Copy| {
+                            copy.suspended.insert(database.clone(), FROM_REDO);
+                        };
+                        self.group.persist(state, suspend).map_err(io::Error::other)?;
+                        return Ok(vec![Frame::Suspended { database, reason: FROM_REDO }]);
+                    }
                     local.receive(&records)?;
                     self.redo(&local, Some(acknowledged))?;
                     Ok(self.position_unless_reverting(&local))
@@ -268,6 +288,7 @@ impl<'a> Following<'a> {
             Frame::Image { database, is_contained, key, lsn, fork, counted, took, size } => {
                 self.image(database, is_contained, key, (lsn, fork), (counted, took), size)
             }
+            Frame::SeedingBegins { database, size } => self.begin_copy(database, size),
             Frame::Earlier(stretch) => {
                 if let Some(image) = &mut self.arriving {
                     image.earlier.push(stretch);
@@ -290,6 +311,10 @@ impl<'a> Following<'a> {
                 Ok(vec![])
             }),
             Frame::Verdict { database, verdict } => self.judged(database, verdict),
+            Frame::Dropped => {
+                super::distributed::lose_other_side(self.shared, self.group);
+                Ok(vec![])
+            }
             Frame::Ping => Ok(vec![]),
             other => Err(io::Error::other(format!("unexpected {other:?}"))),
         }
@@ -299,7 +324,10 @@ impl<'a> Following<'a> {
     fn configure(&mut self, config: Config, committed: bool) -> io::Result<Vec<Frame>> {
         let number = config.number;
         let me = &self.group.me;
-        if !config.replicas.contains_key(me) {
+        // A replica that was added again is another one, and has to join: seen (N), lab (41106).
+        let id = |config: &Config| config.replicas.get(me).map(|own| own.id);
+        let own = id(&self.group.state().copy.config);
+        if id(&config) != own {
             leave(self.group, self.shared);
             return Err(io::Error::other("removed from the availability group"));
         }
@@ -350,7 +378,9 @@ impl<'a> Following<'a> {
             config.databases.keys().filter(|name| !self.told.contains(name)).cloned().collect();
         for database in new {
             self.told.push(database.clone());
-            if self.group.state().idle {
+            let will_be_suspended =
+                config.databases.get(&database).is_some_and(|it| it.pending_suspend.contains(me));
+            if self.group.state().idle && !will_be_suspended {
                 answers.push(Frame::Left { database });
                 continue;
             }

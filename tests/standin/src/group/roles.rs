@@ -153,6 +153,15 @@ pub struct State {
     pub granted: bool,
     /// JOIN or SET (ROLE = SECONDARY) was run since the last session began.
     pub told: bool,
+    /// The primary to which the replica was connected at its last SET (ROLE = SECONDARY).
+    pub told_beside: Option<String>,
+    /// That statement came before the replica was connected to its present primary.
+    pub was_told_early: bool,
+    /// In a distributed group: the other side is told of a DROP.
+    pub is_being_dropped: bool,
+    /// The databases that a seeding has created and not filled yet, each with its source and its
+    /// row in `seeding`.
+    pub partial: BTreeMap<String, (String, usize)>,
     /// The seedings, newest last.
     pub seeding: Vec<Seeding>,
     /// By partner and database: when a copy has connected that needed no seeding. Its row shows
@@ -236,6 +245,10 @@ impl Group {
             refused: BTreeMap::new(),
             granted: false,
             told: false,
+            told_beside: None,
+            was_told_early: false,
+            is_being_dropped: false,
+            partial: BTreeMap::new(),
             seeding: vec![],
             seeding_checks: BTreeMap::new(),
             untold: vec![],

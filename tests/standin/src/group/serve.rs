@@ -262,6 +262,7 @@ impl Serving<'_> {
                     committed: config.1,
                 });
             }
+            frames.extend(std::mem::take(&mut state.is_being_dropped).then_some(Frame::Dropped));
             let sickness = self.shared.sickness(state);
             if sent.sickness != sickness {
                 sent.sickness = sickness.clone();
@@ -352,6 +353,10 @@ impl Serving<'_> {
             }
             Frame::Granted => {
                 self.with_state(|state| state.refused.remove(self.partner))?;
+            }
+            Frame::Leaving => {
+                tokio::time::sleep(self.limit()).await;
+                return Err(io::Error::other("a connection timeout has occurred (35206)"));
             }
             Frame::Ping => {}
             other => return Err(io::Error::other(format!("unexpected {other:?}"))),

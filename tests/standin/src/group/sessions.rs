@@ -11,6 +11,13 @@ const INTERRUPTED: i64 = 2;
 pub(super) const LITTLE: u64 = 16_384;
 
 impl Group {
+    /// Lets the primary wait for this secondary as for one that no longer answers. The process is
+    /// about to end, and cannot keep its connection open for that long.
+    pub fn fall_silent(self: &Arc<Self>) {
+        self.state().untold.push(super::transport::Frame::Leaving);
+        self.touch();
+    }
+
     /// Ends all sessions.
     pub fn drop_sessions(self: &Arc<Self>) {
         for partner in self.state().partners.values_mut() {

@@ -174,14 +174,21 @@ fn call_the_leader(shared: &Arc<Shared>, member: &Group, link: &Link) {
     }
 }
 
-/// Takes over from the primary of which distributed groups this group is a member. A distributed
-/// group that was dropped on the primary stays here until it is dropped here, too, because no
-/// cluster removes it.
+/// Takes over from the primary of which distributed groups this group is a member. One that
+/// was dropped on the primary stays listed here until the member is dropped: seen (N), lab.
 pub fn learn(
     shared: &Arc<Shared>,
     member: &Arc<Group>,
     links: &BTreeMap<String, Link>,
 ) -> SqlResult<()> {
+    let returns = shared.faults.get().dropped_links_return;
+    for known in shared.listed_links_of(&member.name) {
+        let is_dropped = !links.contains_key(&known.name) && !returns;
+        let mut state = known.state();
+        if state.copy.is_dropped != is_dropped {
+            known.persist(&mut state, |copy| copy.is_dropped = is_dropped)?;
+        }
+    }
     for (name, link) in links {
         let Some(known) = shared.group(name) else {
             let copy = Copy {

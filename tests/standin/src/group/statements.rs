@@ -401,6 +401,7 @@ async fn set_role_secondary(shared: &Arc<Shared>, group: &Arc<Group>) -> SqlResu
             return Err(super::stuck::not_online(&group.name));
         }
         state.told = true;
+        state.told_beside = state.following.clone();
         if state.role == Role::Secondary {
             state.last_primary = None;
             state.again += 1;
@@ -484,10 +485,15 @@ fn may_create(group: &Arc<Group>, allowed: bool) -> SqlResult<()> {
 /// DROP removes the group from the local instance only. The databases stay: ONLINE on a primary,
 /// and otherwise RESTORING.
 fn drop_group(shared: &Arc<Shared>, group: &Arc<Group>) -> SqlResult<()> {
-    if !shared.links_of(&group.name).is_empty() {
+    let primary = group.state().role == Role::Primary;
+    if primary && !shared.links_of(&group.name).is_empty() {
         return Err(not_supported("DROP of a group that is a member of a distributed one"));
     }
-    let primary = group.state().role == Role::Primary;
+    // The names of its distributed groups go with it: seen (N), lab.
+    for link in shared.listed_links_of(&group.name) {
+        link.end();
+        shared.remove_group(&link.name)?;
+    }
     let local: Vec<String> = group.state().copy.local.iter().cloned().collect();
     group.end();
     for name in local {

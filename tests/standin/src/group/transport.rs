@@ -31,6 +31,12 @@ pub const CHUNK: usize = 1 << 20;
 /// The messages between partners.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Frame {
+    /// The image of this database will follow when its time has come.
+    SeedingBegins { database: String, size: u64 },
+    /// The secondary shuts down.
+    Leaving,
+    /// The leading side drops the distributed group.
+    Dropped,
     /// A primary calls a replica. A replica that waits in JOIN takes the configuration. A replica
     /// that can follow this primary answers with `Hello`, and the session continues as if that
     /// replica had called.

@@ -210,7 +210,9 @@ impl Group {
         let hardened = entry.hardened.get(name).copied();
         let stays =
             self.instance().is_ok_and(|shared| shared.faults.get().idle_stays_synchronizing);
-        let idle = stays && entry.first.get(name).copied() == hardened
+        let copies = state.committed.databases.get(name).map_or(0, |it| it.synchronized.len());
+        let takes_writes = copies as i64 > state.committed.commit_quorum;
+        let idle = stays && takes_writes && entry.first.get(name).copied() == hardened
             || entry.asynchronous_until.get(name).is_some_and(|end| hardened <= Some(*end));
         self.goal(state, partner, name).is_some_and(|goal| hardened >= Some(goal)) && !idle
     }

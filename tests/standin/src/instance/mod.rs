@@ -19,6 +19,7 @@ use crate::{
     backup::chain::Chain,
     clock::Clock,
     ddl::{GroupStatement, HadrStatement},
+    distortions::{self, statements::Sent},
     errors::{Message, SqlResult},
     faults::Faults,
     group::{
@@ -161,6 +162,7 @@ pub struct Shared {
     pub clock: Clock,
     /// The backups and restores that are running, by the name of the database in lower case.
     claims: Mutex<BTreeSet<(String, backup::Work)>>,
+    distorted: Mutex<distortions::Memory>,
 }
 
 const ENTRIES: &str = "databases.json";
@@ -212,6 +214,7 @@ impl Instance {
             alive: AtomicBool::new(true),
             process: watch::Sender::default(),
             claims: Mutex::default(),
+            distorted: Mutex::default(),
         });
         shared.open_databases(&copies)?;
         // A distributed group needs the group that is its member. The ordinary groups therefore
@@ -298,7 +301,11 @@ impl Instance {
         statement: GroupStatement,
         external: bool,
     ) -> SqlResult<Vec<Message>> {
-        group::statements::execute(&self.0, group, statement, external).await
+        let sent = Sent::of_group(&self.0, group, &statement);
+        let (shared, group) = (self.0.clone(), group.to_owned());
+        let work =
+            async move { group::statements::execute(&shared, &group, statement, external).await };
+        distortions::statements::run(&self.0, sent, work).await
     }
 
     /// Runs `ALTER DATABASE .. SET HADR`.
@@ -307,7 +314,10 @@ impl Instance {
         database: &str,
         statement: HadrStatement,
     ) -> SqlResult<Vec<Message>> {
-        group::hadr::execute(&self.0, database, statement).await
+        let sent = Sent::of_database(database, &statement);
+        let (shared, database) = (self.0.clone(), database.to_owned());
+        let work = async move { group::hadr::execute(&shared, &database, statement).await };
+        distortions::statements::run(&self.0, sent, work).await
     }
 
     /// CREATE DATABASE. Error 1801 if the database exists.

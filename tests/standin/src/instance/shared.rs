@@ -57,6 +57,10 @@ impl Shared {
         }
     }
 
+    pub(crate) fn distorted(&self) -> std::sync::MutexGuard<'_, crate::distortions::Memory> {
+        lock(&self.distorted)
+    }
+
     pub(super) fn open_databases(
         self: &Arc<Self>,
         copies: &BTreeMap<String, Copy>,
@@ -198,6 +202,13 @@ impl Shared {
 
     /// The distributed groups of which a local group is a member.
     pub fn links_of(&self, member: &str) -> Vec<Arc<Group>> {
+        let mut links = self.listed_links_of(member);
+        links.retain(|link| lock(&self.copies).get(&link.name).is_none_or(|it| !it.is_dropped));
+        links
+    }
+
+    /// The same with those of which only the name is left.
+    pub fn listed_links_of(&self, member: &str) -> Vec<Arc<Group>> {
         let groups = self.all_groups().into_iter();
         groups.filter(|group| group.distributed && group.me.eq_ignore_ascii_case(member)).collect()
     }
@@ -206,7 +217,7 @@ impl Shared {
     /// the primary one.
     pub fn link_definitions(&self, member: &str) -> BTreeMap<String, Link> {
         let copies = lock(&self.copies);
-        let own = copies.iter().filter(|(_, copy)| copy.member.as_deref() == Some(member));
+        let own = copies.iter().filter(|(_, copy)| copy.is_link_of(member));
         own.map(|(name, copy)| {
             let config =
                 group::Config { number: 0, databases: BTreeMap::new(), ..copy.config.clone() };
@@ -218,7 +229,7 @@ impl Shared {
     /// Whether a local group is the secondary side of a distributed group.
     pub fn is_secondary_side(&self, member: &str) -> bool {
         let copies = lock(&self.copies);
-        copies.values().any(|copy| copy.member.as_deref() == Some(member) && !copy.was_primary)
+        copies.values().any(|copy| copy.is_link_of(member) && !copy.was_primary)
     }
 
     /// The databases of a distributed group, which are those of its member. Databases in `known`

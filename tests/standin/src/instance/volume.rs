@@ -23,6 +23,11 @@ impl Shared {
         self.added_to(volume).store((size - USUAL_SIZE).max(0), Ordering::Relaxed);
     }
 
+    /// Another file takes so much of a volume, until the next call or [`Self::expand`].
+    pub fn occupy(&self, volume: Volume, bytes: i64) {
+        self.added_to(volume).store(-bytes, Ordering::Relaxed);
+    }
+
     fn added_to(&self, volume: Volume) -> &AtomicI64 {
         let [data, log] = &self.added_bytes;
         if volume == Volume::Log { log } else { data }
@@ -34,7 +39,7 @@ impl Shared {
     }
 
     pub fn total_bytes(&self, volume: Volume) -> i64 {
-        USUAL_SIZE + self.added_to(volume).load(Ordering::Relaxed)
+        USUAL_SIZE + self.added_to(volume).load(Ordering::Relaxed).max(0)
     }
 
     /// The free bytes of a volume before any database has grown.
@@ -42,7 +47,7 @@ impl Shared {
         let switches = self.faults.get();
         let free =
             if volume == Volume::Log { switches.free_log_bytes } else { switches.free_bytes };
-        free.saturating_add(self.total_bytes(volume) - USUAL_SIZE)
+        free.saturating_add(self.added_to(volume).load(Ordering::Relaxed))
     }
 
     /// The free bytes of the switch, less what the files of databases have grown by.
@@ -61,16 +66,18 @@ impl Shared {
         self.room(volume).saturating_sub_unsigned(grown.sum()).max(0)
     }
 
+    /// Whether other files have left no room. What databases take is not counted here.
+    pub fn has_full_volume(&self) -> bool {
+        self.room(Volume::Data).min(self.room(self.log_volume())) <= 0
+    }
+
     fn log_volume(&self) -> Volume {
         if self.config.log_folder.is_some() { Volume::Log } else { Volume::Data }
     }
 
     /// No user database takes a write while a volume is full, unless its log file has grown before
     /// and has room inside (SQL Server docs, "Troubleshoot a full transaction log").
-    pub fn has_room(&self, database: &str) -> SqlResult<()> {
-        if SYSTEM.contains(&database) {
-            return Ok(());
-        }
+    fn is_full(&self, database: &str) -> bool {
         let log = self.log_space(database);
         // Counting the files of all databases would slow every write down.
         let is_small = log.total == FIRST_SIZE && self.faults.get().log_weight == 1;
@@ -79,8 +86,16 @@ impl Shared {
                 || self.free_bytes(volume) > 0
                 || volume == self.log_volume() && self.room(volume) > 0 && log.has_room_inside()
         };
-        let may_grow = log.used < self.faults.get().max_log_bytes;
-        if may_grow && [Volume::Data, Volume::Log].into_iter().all(has_room) {
+        ![Volume::Data, Volume::Log].into_iter().all(has_room)
+    }
+
+    /// Fails with 9002 if a volume is full, or the log has reached its largest size.
+    pub fn has_room(&self, database: &str) -> SqlResult<()> {
+        if SYSTEM.contains(&database) {
+            return Ok(());
+        }
+        let log = self.log_space(database);
+        if log.used < self.faults.get().max_log_bytes && !self.is_full(database) {
             return Ok(());
         }
         let (_, wait) = log.wait();

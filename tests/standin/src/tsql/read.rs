@@ -355,7 +355,7 @@ impl Session {
             }
             let moment = Arc::new(moment);
             for (key, of) in &used.views {
-                filled.push(views::rows(key, &moment, of)?);
+                filled.push(views::rows(key, &moment, of, &emitted.sql)?);
             }
             state = Some(moment);
         }

@@ -258,9 +258,19 @@ fn own_recovery(group: &GroupMoment) -> Option<u8> {
     }
 }
 
+/// Only the primary of its member has a replica of a distributed group: seen (N), lab.
+fn has_replica(state: &State, group: &GroupMoment) -> bool {
+    let shared = state.server.instance.shared();
+    let leads =
+        |member: &GroupMoment| member.config.name == group.me && member.role == Role::Primary;
+    !group.config.distributed
+        || moments(state).any(leads)
+            && shared.link_definitions(&group.me).contains_key(&group.config.name)
+}
+
 fn replica_states(state: &State, _: &str) -> Rows {
     let mut rows = Rows::new();
-    for group in moments(state) {
+    for group in moments(state).filter(|group| has_replica(state, group)) {
         for (name, replica) in &group.config.replicas {
             let local = *name == group.me;
             let partner = group.partners.get(name);

@@ -184,13 +184,15 @@ pub struct Filled {
     options: Option<Arc<Data>>,
 }
 
-/// Reads the rows of a view for a database.
-pub fn rows(key: &str, state: &State, database: &str) -> SqlResult<Filled> {
+/// Reads the rows of a view for a database and a query.
+pub fn rows(key: &str, state: &State, database: &str, query: &str) -> SqlResult<Filled> {
     let view = all().find(|view| view.key == key);
     let view =
         view.ok_or_else(|| Message::new(208, 16, format!("Invalid object name '{key}'.")))?;
     let (columns, mut rows) = (view.present(state.server.major()), (view.rows)(state, database));
-    let clock = &state.server.instance.shared().clock;
+    let shared = state.server.instance.shared();
+    crate::distortions::views::apply(shared, (view.key, &columns), query, &mut rows);
+    let clock = &shared.clock;
     let is_utc = clock.named_zone().is_none() && clock.zone() == 0
         || key == "sys.dm_database_encryption_keys";
     // Times are local, unless the name of the column or the page of the view says otherwise. Those

@@ -45,7 +45,7 @@ fn comments(text: &str) -> Vec<String> {
 pub fn section() -> String {
     let mut text = String::from(
         "\n(E): on a group of cluster type EXTERNAL, (N): NONE, (W): on a Windows cluster. The \
-         sources are named in `src/faults.rs`.\n\n| What | Where |\n|---|---|\n",
+         sources are named in `src/switches.rs`.\n\n| What | Where |\n|---|---|\n",
     );
     for (path, source) in sources() {
         for comment in comments(&source)

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 /// The name and the doc comment of every switch.
 pub fn all() -> Vec<(String, String)> {
     let text =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/faults.rs")).unwrap();
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/switches.rs")).unwrap();
     let body = text
         .lines()
         .skip_while(|line| *line != "pub struct Switches {")

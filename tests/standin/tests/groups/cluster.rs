@@ -288,12 +288,30 @@ impl Cluster {
 
     /// SET (ROLE = SECONDARY). Repeats it while it fails with 41104, and waits until the replica is
     /// connected.
-    pub async fn follow(&self, name: &str) {
+    pub async fn connect(&self, name: &str) {
         while let Err(error) = self.statement(name, GroupStatement::SetRoleSecondary).await {
             assert_eq!(error.number, 41_104, "{error}");
             sleep(Duration::from_secs(1)).await;
         }
         self.until("following", |c| c.connected(name)).await;
+    }
+
+    /// The same, and again once there is a connection to the present primary.
+    pub async fn follow(&self, name: &str) {
+        self.connect(name).await;
+        for _ in 0..2 {
+            sleep(Duration::from_secs(1)).await;
+            self.until("following", |c| c.connected(name)).await;
+            self.wake(name).await;
+        }
+    }
+
+    /// Repeats SET (ROLE = SECONDARY) on a replica whose copies wait for that.
+    pub async fn wake(&self, name: &str) {
+        let group = self.running[name].shared().group(GROUP);
+        if group.is_some_and(|group| group.state().idle) {
+            drop(self.statement(name, GroupStatement::SetRoleSecondary).await);
+        }
     }
 
     /// OFFLINE. Waits until the replica is RESOLVING.

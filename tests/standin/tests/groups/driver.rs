@@ -174,6 +174,9 @@ impl History {
                     let _ = self.cluster.statement(name, GroupStatement::SetRoleSecondary).await;
                 }
             }
+            for name in others.iter().filter(|name| self.follows(name)) {
+                self.cluster.wake(name).await;
+            }
             sleep(Duration::from_secs(1)).await;
             self.writes().await?;
             let shows = |name: &&String| self.follows(name) && self.cluster.number(name) >= number;
@@ -237,6 +240,7 @@ impl History {
                     if self.cluster.number(name) >= self.cluster.number(&primary) {
                         self.followers.insert(name.clone());
                     }
+                    self.cluster.wake(name).await;
                 }
                 Some(Role::Secondary) if remembers => self.open(name),
                 Some(Role::Resolving) if self.would_depose(name) => {

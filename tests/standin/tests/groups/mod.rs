@@ -59,7 +59,7 @@ async fn a_lost_secondary_is_dropped_by_a_configuration_commit_and_writes_go_on(
     cluster.start("sql-2").await;
     assert_eq!(cluster.role("sql-2"), Some(Role::Resolving), "a restart is RESOLVING");
     assert_eq!(cluster.rows("sql-2").await.unwrap_err().number, 983);
-    cluster.statement("sql-2", GroupStatement::SetRoleSecondary).await.unwrap();
+    cluster.follow("sql-2").await;
     cluster.until("synchronized again", |c| c.synchronized("sql-0").len() == 3).await;
     assert!(cluster.rows("sql-2").await.unwrap().contains(&1));
 }

@@ -57,7 +57,7 @@ async fn a_resume_before_a_forced_failover_has_suspended_the_secondary_is_lost()
     cluster.crash("sql-0");
     cluster.statement("sql-1", GroupStatement::ForceFailover).await.unwrap();
     cluster.until("primary", |c| c.role("sql-1") == Some(Role::Primary)).await;
-    cluster.follow("sql-2").await;
+    cluster.connect("sql-2").await;
     let suspended = |c: &super::cluster::Cluster| {
         c.group("sql-2").databases[DATABASE].local.as_ref().unwrap().suspended
     };
@@ -65,6 +65,7 @@ async fn a_resume_before_a_forced_failover_has_suspended_the_secondary_is_lost()
     cluster.running["sql-2"].execute_hadr(DATABASE, HadrStatement::Resume).await.unwrap();
     sleep(Duration::from_secs(10)).await;
     assert_eq!(suspended(&cluster), Some(1));
+    cluster.follow("sql-2").await;
     cluster.running["sql-2"].execute_hadr(DATABASE, HadrStatement::Resume).await.unwrap();
     cluster.until("synchronized", |c| c.synchronized("sql-1").len() == 2).await;
 }

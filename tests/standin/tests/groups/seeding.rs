@@ -336,6 +336,6 @@ async fn the_time_of_a_log_backup_goes_with_the_database_to_every_replica() {
     cluster.running["sql-0"].backup_log(DATABASE, 9).await.unwrap();
     cluster.start("sql-2").await;
     assert_eq!(backups(&cluster, "sql-2"), (true, Some(7)), "as its own copy says");
-    cluster.statement("sql-2", GroupStatement::SetRoleSecondary).await.unwrap();
+    cluster.follow("sql-2").await;
     cluster.until("caught up", |c| backups(c, "sql-2") == (true, Some(9))).await;
 }

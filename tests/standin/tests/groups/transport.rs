@@ -3,7 +3,7 @@
 
 use super::{
     cluster::{Cluster, DATABASE},
-    number, three,
+    three,
 };
 use standin::{ddl::GroupStatement, group::roles::Role};
 use std::time::Duration;
@@ -64,7 +64,7 @@ async fn a_started_endpoint_has_connections_after_five_to_ten_seconds_and_an_unt
     cluster.offline("sql-2").await;
     sleep(Duration::from_secs(4)).await;
     let began = Instant::now();
-    cluster.follow("sql-2").await;
+    cluster.connect("sql-2").await;
     assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
     let minute = Duration::from_secs(60);
     cluster.turn(|switches| switches.connects_after = (minute, 2 * minute));
@@ -167,7 +167,7 @@ async fn a_replica_that_was_taken_offline_is_fed_no_more_unless_switched_to_clin
             !cluster.group("sql-0").partners["sql-2"].connected,
             "it calls nobody, and takes no call"
         );
-        assert_eq!(number(cluster.statement("sql-2", GroupStatement::SetRoleSecondary).await), 0);
+        cluster.follow("sql-2").await;
         cluster.until("back", |c| c.synchronized("sql-0").len() == 3).await;
     }
 }

@@ -11,6 +11,7 @@ use crate::{
     },
 };
 use serde_json::Value;
+use standin::distortions::{Distortion, StatementFault};
 
 /// Applies the manifests with this change of the stage, and checks what Preflight says.
 async fn is_refused(stage: &Stage, of_stage: impl FnOnce(&mut Value), words: &[&str]) {
@@ -55,10 +56,31 @@ async fn standard_without_backups_is_told_to_set_them() {
     printed::says(&stage, &manifests[1], "set spec.backup in both groups").await;
 }
 
+/// The rehearsal and the attempt both pass a log backup of the recovered copy to the others.
+async fn refused_copies_are_cured(setup: Setup) {
+    let (stage, bucket) = protected(setup).await;
+    let user = printed::writer(&stage, 2, OWN_NAME);
+    printed::writes(&stage, 2).await;
+    stage.ledger.take_gap();
+    let mut manifests = automatic(&stage).await;
+    manifests[1]["spec"]["rehearsal"] = "First".into();
+    printed::apply(&stage, &manifests, SCRIPT);
+    comes_to(&stage, &manifests[1], "Succeeded").await;
+    ends_on(&stage, "orders-v2", user).await;
+    let gap = stage.ledger.take_gap();
+    assert!(gap < seconds(30), "writes stopped for {gap:?}");
+    assert!(!bucket.keys().concat().contains("join-"), "the log backup is still there");
+}
+
 /// The rehearsal finds the refusal while production serves. Without one, production reopens.
 async fn copies_are_refused(setup: Setup) {
     let (stage, bucket) = protected(setup).await;
     let user = printed::writer(&stage, 2, OWN_NAME);
+    printed::writes(&stage, 2).await;
+    stage.ledger.take_gap();
+    let fault = StatementFault::RefusedOnSecondary;
+    let refusal = Distortion::Statement { label: "SET HADR AVAILABILITY GROUP", fault };
+    stage.host.faults().distortions().active.push(refusal);
     let mut manifests = automatic(&stage).await;
     manifests[1]["spec"]["rehearsal"] = "First".into();
     printed::apply(&stage, &manifests, SCRIPT);
@@ -66,28 +88,35 @@ async fn copies_are_refused(setup: Setup) {
     comes_to(&stage, &upgrade, "Rehearsing").await;
     printed::says(&stage, &upgrade, "fails on orders-v2-").await;
     printed::says(&stage, &upgrade, "the script has not run").await;
-    assert!(stage.ledger.take_gap() < seconds(5), "the rehearsal has stopped production");
+    let gap = stage.ledger.take_gap();
+    stage.check(gap < seconds(5), &format!("the rehearsal has stopped production for {gap:?}"));
 
     upgrade["spec"].as_object_mut().unwrap().remove("rehearsal");
     change(&stage, &mut upgrade, "abort", false.into());
     comes_to(&stage, &upgrade, "RolledBack").await;
     assert_eq!(failure(&stage), "CopiesRefused");
     ends_on(&stage, "orders", user).await;
-    assert!(stage.ledger.take_gap() < seconds(15), "production has waited for more");
+    // An unknown error counts as a refusal after 30 s, before the log backup and after it.
+    assert!(stage.ledger.take_gap() < seconds(2 * 30 + 20), "production has waited for more");
     has_one_chain(&stage).await;
     assert!(!bucket.keys().concat().contains("/orders-v2/orders"), "the stage was backed up");
 }
 
 #[test]
-fn copies_that_refuse_to_join_fail_the_rehearsal_and_the_attempt() {
+fn copies_that_refuse_to_join_get_a_log_backup_of_the_recovered_database() {
     budget(200_000);
     let setup = setup(11_214).switch(|it| it.restored_copies_join = false);
-    in_a_world_of_its_own(copies_are_refused(setup));
+    in_a_world_of_its_own(refused_copies_are_cured(setup));
 }
 
 #[test]
-fn so_does_a_database_that_needs_a_full_backup_first() {
+fn that_backup_also_serves_a_database_that_cannot_be_added_without_one() {
     budget(200_000);
-    let setup = setup(11_215).switch(|it| it.adds_restored_databases = false);
-    in_a_world_of_its_own(copies_are_refused(setup));
+    in_a_world_of_its_own(refused_copies_are_cured(crate::imports::refusing(setup(11_215))));
+}
+
+#[test]
+fn copies_that_are_refused_even_then_fail_the_rehearsal_and_the_attempt() {
+    budget(200_000);
+    in_a_world_of_its_own(copies_are_refused(setup(11_216)));
 }

@@ -4,7 +4,8 @@
 use crate::{
     decide::{
         distributed::RESTORING,
-        observation::{JobFacts, JobState, Reported, Work},
+        observation::{Failing, JobFacts, JobState, Reported, Work},
+        step::OnRefusal,
         upgrade::{
             Action, Plan, Reason, UpgradeObservation, UpgradeStep, rehearsal::RehearsalPhase,
             view::UpgradeView,
@@ -25,7 +26,7 @@ const MAX_REPORT_AGE: Duration = Duration::from_secs(60);
 /// A Job that has ended without its work is replaced after this time.
 const JOB_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// A Job that does not run for this long is reported as a failure.
-const JOB_START_GRACE_PERIOD: Duration = Duration::from_secs(30);
+pub const JOB_START_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// The Job of a cutover stays this long while the start is held up, because most causes pass.
 const CUTOVER_JOB_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
@@ -83,12 +84,14 @@ impl CopyReport<'_> {
 /// changes that its pod was given.
 pub fn transfer(view: &UpgradeView<'_>, mode: TransferMode) -> Transfer {
     let rehearsal = view.record.rehearsal.as_ref().map(|rehearsal| rehearsal.at);
+    let is_rehearsed_join =
+        mode == TransferMode::Join && view.record.step == UpgradeStep::Rehearsing;
     let objects = &view.production.objects;
     let given = serde_json::json!([
         mode,
         view.token(),
         view.databases(),
-        rehearsal.filter(|_| mode == TransferMode::Rehearsal),
+        rehearsal.filter(|_| mode == TransferMode::Rehearsal || is_rehearsed_join),
         objects.store,
         objects.spec.backup_certificate,
         [&view.production.replicas, &view.stage.replicas],
@@ -123,12 +126,36 @@ fn present<'a>(view: &UpgradeView<'a>) -> Option<&'a JobFacts> {
     view.observation.transfer.as_ref()?.job.as_ref().ok()?.as_ref()
 }
 
+/// What SQL Server has refused, and for how long. A replica that is not connected cannot join, and
+/// that is no refusal.
+pub fn refusal(view: &UpgradeView<'_>) -> Option<(String, Duration)> {
+    let is_refused = |failing: &&Failing| {
+        matches!(failing.work, Some(Work::JoinRestored(_)))
+            && OnRefusal::Fail.is_refused(failing.number, failing.lasting)
+    };
+    let transfer =
+        view.observation.transfer.as_ref().filter(|_| view.stage.why_down().is_none())?;
+    let failing = transfer.failing.iter().find(is_refused)?;
+    let why = format!("{} fails on {}: {}", failing.step, failing.of, failing.short());
+    Some((why, failing.lasting))
+}
+
+/// The Job that brings refused copies up to the recovered database, if it has been started.
+pub fn of_join<'a>(view: &UpgradeView<'a>) -> Option<&'a JobFacts> {
+    present(view).filter(|job| job.id == transfer(view, TransferMode::Join).id)
+}
+
 /// The mode of the Job that should exist beside this plan.
 fn wanted(view: &UpgradeView<'_>, plan: &Plan) -> Option<TransferMode> {
     let record = view.record;
     view.stage_claim().filter(|claim| claim.restores)?;
+    let joins = refusal(view).is_some() || of_join(view).is_some();
     match (record.step, record.open_rehearsal()) {
+        (UpgradeStep::Terminating, _) if joins => Some(TransferMode::Join),
         (UpgradeStep::Rehearsing, Some(rehearsal)) => match rehearsal.phase {
+            RehearsalPhase::TakingOut if rehearsal.tail.is_some() && joins => {
+                Some(TransferMode::Join)
+            }
             _ if rehearsal.tail.is_some() => None,
             RehearsalPhase::TakingOut => Some(TransferMode::Rehearsal),
             _ => Some(TransferMode::Follow),
@@ -165,7 +192,9 @@ pub fn step(view: &UpgradeView<'_>, plan: &Plan) -> Option<Action> {
     }
     let wanted = transfer(view, mode);
     let Some(job) = present else { return Some(Action::StartTransfer(wanted)) };
-    let has_ended = matches!(job.state, JobState::Ended(_)) && job.lasting >= JOB_RETRY_DELAY;
+    let has_ended = matches!(job.state, JobState::Ended(_))
+        && job.lasting >= JOB_RETRY_DELAY
+        && mode != TransferMode::Join;
     (job.id != wanted.id || has_ended).then_some(Action::ForgetTransfer)
 }
 

@@ -7,12 +7,13 @@ use super::{
 use crate::{
     decide::{
         diagnose::list,
-        distributed::{CopyFacts, Seeding, side},
+        distributed::{CopyFacts, DropAs, Seeding, is_link_of, side},
+        timing::CHECKPOINT_DELAY,
         upgrade::{
             Action, Check, LinkProbe, LinkStep, Mark, Plan, Reason, Record, UpgradeObservation,
             UpgradeStep,
             give_up::give_up,
-            links::{drops, resumes},
+            links::{drops, drops_as, resumes},
             observation::Participant,
             record::Barrier,
             rehearsal::{Measured, Rehearsal},
@@ -70,12 +71,20 @@ impl Transport for DistributedGroup {
         (connected() != Some(true)).then(|| waits("waiting for the stage to connect to production"))
     }
 
-    /// A replica gets another certificate with a new volume, and in place of a former primary.
+    /// A replica gets another certificate with a new volume, and in place of a former primary. The
+    /// link of an earlier attempt may come back with a failover.
     fn upkeep(&self, view: &UpgradeView<'_>, _plan: &Plan) -> Vec<Action> {
-        match (UpgradeStep::Seeding..=UpgradeStep::Synchronizing).contains(&view.record.step) {
-            true => trusts(view.production, view.stage),
-            false => vec![],
+        let (uid, own, step) = (&view.observation.desired.uid, view.link(), view.record.step);
+        let is_earlier = |link: &GroupName| is_link_of(uid, link) && *link != own;
+        let mut steps = Vec::new();
+        if step <= UpgradeStep::Synchronizing {
+            let groups = [view.production, view.stage].into_iter();
+            steps.extend(groups.flat_map(|group| drops_as(group, is_earlier, DropAs::Outdated)));
         }
+        if (UpgradeStep::Seeding..=UpgradeStep::Synchronizing).contains(&step) {
+            steps.extend(trusts(view.production, view.stage));
+        }
+        steps
     }
 
     fn failure(&self, view: &UpgradeView<'_>) -> Option<Plan> {
@@ -143,7 +152,7 @@ impl Transport for DistributedGroup {
     /// Drops the link on production, and promotes the stage.
     fn open(&self, view: &UpgradeView<'_>, _barrier: &Barrier) -> Option<Plan> {
         let link = view.link();
-        let cuts = drops(view.production, &link);
+        let cuts = drops(view.production, &view.observation.desired.uid);
         let waits = |message: &str| view.wait(Reason::Terminating, message);
         let dropping = || waits("dropping the distributed AG on production").wave(cuts.clone());
         let (Some((_, on_production)), Some((forwarder, on_stage))) =
@@ -159,7 +168,6 @@ impl Transport for DistributedGroup {
                     sql(view.stage, forwarder, LinkStep::Promote { link, unless_connected: true });
                 return Some(waits(&format!("promoting {forwarder}")).wave(cuts).wave([step]));
             }
-            _ if !cuts.is_empty() => return Some(dropping()),
             Some(_) => {}
             None if writable(view, on_stage) => {}
             None => {
@@ -275,14 +283,15 @@ fn make_synchronous(view: &UpgradeView<'_>) -> Option<Action> {
     None
 }
 
-/// The barrier usually writes the log that a copy needs to become SYNCHRONIZED. A CHECKPOINT of a
-/// busy database takes time in which production is read-only, so it comes only after a second.
+/// The barrier usually writes the log that a copy needs to become SYNCHRONIZED.
 fn checkpoints(view: &UpgradeView<'_>) -> Vec<Action> {
-    let is_late = view.observation.at.abs_diff(view.record.since) >= 1_000;
+    let is_late =
+        u128::from(view.observation.at.abs_diff(view.record.since)) >= CHECKPOINT_DELAY.as_millis();
     let Some((primary, facts)) = view.production.primary().filter(|_| is_late) else {
         return vec![];
     };
-    facts.checkpoints(&view.link()).map(|step| sql(view.production, primary, step)).collect()
+    let link = view.link();
+    facts.checkpoints(&link, true).map(|step| sql(view.production, primary, step)).collect()
 }
 
 fn writable(view: &UpgradeView<'_>, on_stage: &LinkProbe) -> bool {
@@ -305,6 +314,13 @@ fn behind(view: &UpgradeView<'_>) -> Option<String> {
     for database in view.databases() {
         if !link.databases.get(database).is_some_and(CopyFacts::follows) {
             return Some(format!("copying {database} to {forwarder}{}", progress(own, database)));
+        }
+        // Behind the fence, these two show that the stage has everything.
+        if own.last_commit(database).is_none() {
+            return Some(format!("SQL Server does not show the last commit of {database}"));
+        }
+        if link.databases.get(database).is_some_and(|copy| copy.hardened.is_none()) {
+            return Some(format!("SQL Server does not show how much of {database} the stage has"));
         }
         if let Some(name) = late_secondary(forwarder, its, database) {
             return Some(format!("copying {database} from {forwarder} to {name}"));

@@ -1,16 +1,18 @@
 //! Turns the restored copies of a stage into the databases of its group, and drops them again.
 //!
 //! The primary recovers its copies and adds them to the group, and the secondaries join theirs. If
-//! SQL Server refuses, or the role moves before that is done, the attempt fails: a new backup or a
-//! seeding would keep production fenced for as long as the databases are large.
+//! SQL Server refuses, a Job brings the secondaries a log backup of the recovered copies, as the
+//! documentation prescribes. If it still refuses, or the role moves before that is done, the attempt
+//! fails: a data backup or a seeding would keep production fenced for as long as the databases are
+//! large.
 
 use super::{interface::Judge, job};
 use crate::{
     decide::{
         diagnose::list,
         distributed::{CopyFacts, RESTORING, TransferredCopy},
-        observation::{Failing, Work},
-        step::{OnRefusal, RestoredStep},
+        observation::JobState,
+        step::RestoredStep,
         upgrade::{
             Action, LinkProbe, LinkStep, Mark, Reason, Record, UpgradeObservation,
             observation::Participant,
@@ -18,7 +20,9 @@ use crate::{
         },
     },
     model::{
-        DatabaseName, Lsn, Message, Mode, ReplicaName, backup::RESTORED, replica::SYNCHRONIZED,
+        DatabaseName, Lsn, Message, Mode, ReplicaName,
+        backup::{JobOutcome, RESTORED},
+        replica::SYNCHRONIZED,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,9 +40,8 @@ pub fn open(
     mark: &str,
     ends: Option<&BTreeMap<DatabaseName, Lsn>>,
 ) -> Option<Opening> {
-    // A replica that is not connected cannot join, and that is no refusal.
-    if let Some(why) = refusal(view.observation).filter(|_| view.stage.why_down().is_none()) {
-        return Some(Opening::Fails(Reason::CopiesRefused, why));
+    if let Some(opening) = cure(view) {
+        return Some(opening);
     }
     let Some((primary, its)) = view.stage.primary() else {
         return Some(Opening::Goes("waiting for the stage's primary".into(), vec![]));
@@ -96,13 +99,33 @@ fn on(
     sql(view.stage, replica, LinkStep::Restored { copy: copy(view.observation, name), step })
 }
 
-fn refusal(observation: &UpgradeObservation) -> Option<String> {
-    let is_refused = |failing: &&Failing| {
-        matches!(failing.work, Some(Work::JoinRestored(_)))
-            && OnRefusal::Fail.is_refused(failing.number, failing.lasting)
+/// `None`: the copies may try to enter the group. Until the Job is there they keep trying, which
+/// keeps their refusal known.
+fn cure(view: &UpgradeView<'_>) -> Option<Opening> {
+    let fails = |why: String| Some(Opening::Fails(Reason::CopiesRefused, why));
+    let Some(job) = job::of_join(view) else {
+        let (why, lasting) = job::refusal(view)?;
+        return if lasting >= 2 * job::JOB_START_GRACE_PERIOD { fails(why) } else { None };
     };
-    let failing = observation.transfer.as_ref()?.failing.iter().find(is_refused)?;
-    Some(format!("{} fails on {}: {}", failing.step, failing.of, failing.short()))
+    let doing = "restoring a log backup of the recovered copies on the stage's secondaries";
+    match &job.state {
+        JobState::Runs(why) if !why.is_empty() && job.lasting >= job::JOB_START_GRACE_PERIOD => {
+            fails(format!("{doing} does not begin: {why}"))
+        }
+        JobState::Runs(_) => Some(Opening::Goes(doing.into(), vec![])),
+        JobState::Ended(JobOutcome::Failed(problem)) => {
+            fails(format!("{doing} has failed: {}", problem.message.cause()))
+        }
+        JobState::Ended(_) => {
+            // A refusal from before the Job is forgotten only after a plan without its step.
+            let (why, lasting) = job::refusal(view)?;
+            if lasting <= job.lasting {
+                fails(why)
+            } else {
+                Some(Opening::Goes(doing.into(), vec![]))
+            }
+        }
+    }
 }
 
 /// The Job serves the replicas of the spec, and the group's members do not change during an upgrade.

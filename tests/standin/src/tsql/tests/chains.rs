@@ -46,7 +46,8 @@ impl Replicas {
         )
         .await;
         self.until(1, ROLE, &["PRIMARY"]).await;
-        self.fine(2, "ALTER AVAILABILITY GROUP ag SET (ROLE = SECONDARY)").await;
+        let follow = "ALTER AVAILABILITY GROUP ag SET (ROLE = SECONDARY)";
+        self.fine(2, &format!("{follow}; WAITFOR DELAY '00:00:02'; {follow}")).await;
         self.until(1, READY, &["sql-1", "sql-2"]).await;
         self.until(1, "SELECT id FROM shop.dbo.t", &["1"]).await;
         self.fine(1, "INSERT INTO shop.dbo.t VALUES (2)").await;
@@ -119,8 +120,7 @@ async fn a_log_backup_on_a_secondary_is_a_link_of_the_one_chain() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restored_database_joins_a_group_and_is_seeded() {
-    let mut replicas =
-        Replicas::backed_up(|switches| switches.adds_restored_databases = true).await;
+    let mut replicas = Replicas::backed_up(|_| ()).await;
     replicas.fine(0, "BACKUP LOG shop TO DISK = N'log'").await;
     replicas.restored(&[(0, "log")]).await.unwrap();
     replicas.fine(0, "ALTER AVAILABILITY GROUP ag ADD DATABASE copy").await;
@@ -195,8 +195,7 @@ async fn offline_ends_a_running_backup_or_waits_for_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_database_too_large_to_be_locked_for_a_copy_is_backed_up_and_seeded() {
-    let mut replicas =
-        Replicas::backed_up(|switches| switches.adds_restored_databases = true).await;
+    let mut replicas = Replicas::backed_up(|_| ()).await;
     replicas
         .fine(
             0,

@@ -230,6 +230,10 @@ impl Fleet {
         self.fine(from, &format!("ALTER AVAILABILITY GROUP [{group}] SET (ROLE = SECONDARY)"))
             .await;
         self.until(from, &role, &["SECONDARY"]).await;
+        // The copies synchronize only after a statement that came with a connection.
+        self.until(from, &role.replace("role_desc", "connected_state_desc"), &["CONNECTED"]).await;
+        self.fine(from, &format!("ALTER AVAILABILITY GROUP [{group}] SET (ROLE = SECONDARY)"))
+            .await;
     }
 
     /// Sets the availability mode on both sides of the link.

@@ -15,9 +15,9 @@ const JOIN: &str = "ALTER DATABASE shop SET HADR AVAILABILITY GROUP = ag";
 const RECOVER: &str = "RESTORE DATABASE shop WITH RECOVERY";
 const ALL: &[&str] = &["full", "log", "tail"];
 
-fn kind(switches: &mut Switches) {
-    switches.restored_copies_join = true;
-    switches.adds_restored_databases = true;
+fn refusing(switches: &mut Switches) {
+    switches.restored_copies_join = false;
+    switches.adds_restored_databases = false;
 }
 
 /// Each replica has restored its files of an older server, and the primary has recovered them.
@@ -50,7 +50,7 @@ async fn add(replicas: &mut Replicas) {
 #[tokio::test(start_paused = true)]
 async fn copies_at_the_point_of_recovery_join_and_no_seeding_replaces_them() {
     for (seeding, attempts) in [("MANUAL", vec![]), ("AUTOMATIC", vec!["FAILED"])] {
-        let mut replicas = restored(seeding, [ALL; 3], kind).await;
+        let mut replicas = restored(seeding, [ALL; 3], |_| ()).await;
         add(&mut replicas).await;
         replicas.fine(1, JOIN).await;
         replicas.fine(2, JOIN).await;
@@ -64,14 +64,14 @@ async fn copies_at_the_point_of_recovery_join_and_no_seeding_replaces_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_at_another_point_is_refused() {
-    let mut replicas = restored("MANUAL", [&ALL[..2], ALL, &ALL[..1]], kind).await;
+    let mut replicas = restored("MANUAL", [&ALL[..2], ALL, &ALL[..1]], |_| ()).await;
     add(&mut replicas).await;
     assert_eq!(replicas.numbers(1, JOIN).await[0], 1412);
     assert_eq!(replicas.numbers(2, JOIN).await[0], 1408);
     replicas.servers[2].instance.faults().set(|switches| switches.copies_join_without_log = true);
     assert_eq!(replicas.numbers(2, JOIN).await[0], 1478);
 
-    let mut replicas = restored("MANUAL", [ALL, ALL, &["other"]], kind).await;
+    let mut replicas = restored("MANUAL", [ALL, ALL, &["other"]], |_| ()).await;
     add(&mut replicas).await;
     replicas.servers[2].instance.faults().set(|switches| switches.copies_join_without_log = true);
     assert_eq!(replicas.numbers(2, JOIN).await[0], 1407);
@@ -83,8 +83,8 @@ async fn a_copy_at_another_point_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn by_default_a_restored_database_needs_a_backup_and_its_copies_do_not_join() {
-    let mut replicas = restored("MANUAL", [ALL; 3], |_| ()).await;
+async fn when_switched_so_a_restored_database_needs_a_backup_and_its_copies_do_not_join() {
+    let mut replicas = restored("MANUAL", [ALL; 3], refusing).await;
     let chains = "SELECT COUNT(last_log_backup_lsn) FROM sys.database_recovery_status";
     assert_eq!(replicas.fine(0, chains).await.row(), ["0"]);
     replicas.servers[0].instance.faults().set(|switches| switches.shows_restored_log_chain = true);
@@ -97,7 +97,7 @@ async fn by_default_a_restored_database_needs_a_backup_and_its_copies_do_not_joi
 
 #[tokio::test(start_paused = true)]
 async fn only_a_database_that_is_open_to_all_writers_is_added() {
-    let mut replicas = restored("MANUAL", [ALL, &[], &[]], kind).await;
+    let mut replicas = restored("MANUAL", [ALL, &[], &[]], |_| ()).await;
     for (set, error, reset) in [
         ("READ_ONLY", 1466, "READ_WRITE"),
         ("SINGLE_USER", 924, "MULTI_USER"),
@@ -242,7 +242,6 @@ async fn copies_that_stopped_at_the_same_moment_join() {
          RESTORE LOG shop FROM DISK = N'log' WITH NORECOVERY, STOPAT = N'{stop}'"
     );
     for on in 0..2 {
-        replicas.servers[on].instance.faults().set(kind);
         ALL[..2].iter().for_each(|file| carry(file, &s.server, &replicas.servers[on]));
         replicas.fine(on, &sql).await;
     }

@@ -17,6 +17,7 @@ mod imports;
 mod jobs;
 mod log;
 mod logins;
+mod names;
 mod options;
 mod queries;
 mod regions;

@@ -135,7 +135,7 @@ async fn a_side_that_follows_may_need_a_synchronous_link_for_its_own_failover() 
 #[tokio::test(start_paused = true)]
 async fn a_copy_whose_link_was_dropped_joins_a_new_one_only_when_switched_so() {
     let mut fleet = Fleet::linked().await;
-    for name in ["p-0", "p-1", "s-0", "s-1"] {
+    for name in ["p-0", "s-0"] {
         fleet.fine(name, "DROP AVAILABILITY GROUP [dag]").await;
     }
     fleet

@@ -84,9 +84,8 @@ async fn a_new_primary_routes_by_its_own_list_while_there_is_a_listener() {
     let failover = "EXEC sp_set_session_context N'external_cluster', N'yes'; ALTER AVAILABILITY \
                     GROUP ag FAILOVER; WAITFOR DELAY '00:00:10'";
     replicas.fine(1, failover).await;
-    replicas
-        .fine(2, "ALTER AVAILABILITY GROUP ag SET (ROLE = SECONDARY); WAITFOR DELAY '00:00:30'")
-        .await;
+    let follow = "ALTER AVAILABILITY GROUP ag SET (ROLE = SECONDARY); WAITFOR DELAY '00:00:15';";
+    replicas.fine(2, &follow.repeat(2)).await;
     assert_eq!(reader(&replicas.servers[1], "shop").await.unwrap(), "r2:1433");
     replicas.fine(1, "ALTER AVAILABILITY GROUP ag REMOVE LISTENER N'ag'").await;
     assert_eq!(reader(&replicas.servers[1], "shop").await.unwrap(), "here");

@@ -65,6 +65,8 @@ async fn a_damaged_primary_can_be_replaced_and_then_takes_no_log_until_it_is_cur
         (1, FAILOVER),
         (2, FOLLOW),
         (0, FOLLOW),
+        (2, FOLLOW),
+        (0, FOLLOW),
         (0, "ALTER DATABASE shop SET HADR RESUME"),
     ] {
         group.fine(on, sql).await;

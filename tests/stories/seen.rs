@@ -1,0 +1,35 @@
+//! What others have seen on a real engine, and what Quorate does about it without a person.
+
+use crate::stage::{Setup, Stage, seconds};
+use standin::instance::volume::Volume;
+use std::time::Duration;
+
+const OFTEN: Duration = Duration::from_millis(200);
+
+#[tokio::test(start_paused = true)]
+async fn writes_do_not_wait_for_a_secondary_whose_pod_is_deleted() {
+    let stage = Stage::ready(Setup::new(12_410)).await;
+    let client = stage.client(1, OFTEN);
+    stage.pass(seconds(5)).await;
+    stage.ledger.take_gap();
+    stage.plane.api.remove("drain", "pods", "shop", "orders-2", None);
+    stage.until("it is away", seconds(60), |stage| !stage.is_ready()).await;
+    stage.until("it is back", seconds(180), Stage::is_ready).await;
+    let gap = stage.ledger.take_gap();
+    stage.check(gap < seconds(2), &format!("writes stopped for {gap:?}"));
+    stage.ends_well(seconds(60), vec![client]).await;
+    stage.check(stage.election()["suspended"].is_null(), "the record still lists it");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_a_full_volume_has_suspended_is_resumed_once_there_is_room() {
+    let stage = Stage::ready(Setup::new(12_411)).await;
+    let client = stage.client(1, seconds(1));
+    let server = stage.host.server(&stage.host_of("orders-2")).unwrap();
+    server.instance.shared().occupy(Volume::Data, 1 << 40);
+    let asks = |it: &Stage| it.group()["status"].to_string().contains("make room on the volume");
+    stage.until("the remedy", seconds(150), asks).await;
+    server.instance.shared().occupy(Volume::Data, 0);
+    stage.ends_well(seconds(150), vec![client]).await;
+    stage.check(stage.events("CopyDropped").is_empty(), "the copy was seeded again");
+}
