@@ -48,7 +48,7 @@ async fn statement_of(stage: &Stage, group: &str) -> String {
     let find = |stage: &Stage| {
         let warnings = stage.object_of(group)["status"]["warnings"].to_string();
         let (_, rest) = warnings.split_once("run DROP")?;
-        Some(format!("DROP{}", rest.split_once(" on every")?.0))
+        Some(format!("DROP{}", rest.split_once(" on the primaries")?.0))
     };
     stage.until("a warning about the link", seconds(60), |stage| find(stage).is_some()).await;
     find(stage).unwrap()
@@ -107,12 +107,6 @@ async fn another_attempt_waits_until_the_field_and_the_link_of_the_stage_are_gon
     let run =
         async |pod: &str| stage.connection("dba", &direct(pod)).in_master().run(&statement).await;
     run(&primary).await.unwrap();
-    for pod in
-        ["orders-v2-0", "orders-v2-1", "orders-v2-2"].into_iter().filter(|pod| *pod != primary)
-    {
-        // A replica that has lost the definition with its primary refuses the statement.
-        let _ = run(pod).await;
-    }
     assert!(stage.comes_to_again("Switching").await);
     change(&stage, |spec| spec["approved"] = json!(["Switch", "Retire"]));
     stage.ends_on_one_side(user).await;

@@ -29,6 +29,7 @@ pub async fn started(release: Release, scene: &str, setup: Setup) -> Stage {
 
 #[test]
 fn the_group_of_each_release_becomes_like_a_new_one_keeps_its_pods_and_fails_over() {
+    budget(80_000);
     let new = in_a_world_of_its_own(async {
         inventory::of_instance(&Stage::ready(Setup::new(2_010)).await, "orders-1").await
     });
