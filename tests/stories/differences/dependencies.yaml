@@ -81,10 +81,11 @@
   question: Is a key with / or + accepted
   cases:
     switch keys_are_alphanumeric is flipped: {stops: Restore, says: "Access is denied"}
-- needs: let a secondary of a stage take its copy out of the group
-  otherwise: A rehearsal over a distributed AG does not end. Production is not touched.
+- needs: take a database or a copy out of its group when it is told to, also on a stage
+  otherwise: A rehearsal does not end. Production is not touched.
   question: Can a secondary of the following side take its copy out
   cases:
+    REMOVE DATABASE is slow: {stops: UpgradeByBackups, says: "dropping the restored copy"}
     SET HADR OFF is slow: {stops: Upgrade, says: "from the group fails"}
     switch secondaries_of_forwarders_leave is flipped: {stops: Upgrade, says: "from the group fails"}
 - needs: seed an encrypted database
