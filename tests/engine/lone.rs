@@ -10,7 +10,7 @@ use futures::FutureExt;
 questions! { ABOUT_ONE_REPLICA;
     "Is the only replica of a group promoted by FAILOVER after a restart, and can it then get \
      another one?" yes,
-        "`src/policy/decide/failover/`; else a group of one stays closed after a restart" => lone_replica_returns;
+        "`lone_replica_fails_over`; else Quorate sends the forced form" => lone_replica_returns;
     "Can a basic group be created with one replica, and get the second later?" either,
         "`src/api/parse/mod.rs` refuses one replica on Standard" => basic_group_grows;
 }

@@ -63,6 +63,19 @@ async fn three_replicas_shrink_to_one_with_a_warning_wherever_the_primary_is() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn it_is_forced_if_sql_server_refuses_failover_without_another_replica() {
+    let setup =
+        Setup::new(12_412).spec(one_replica).switch(|it| it.lone_replica_fails_over = false);
+    let stage = Stage::ready(setup).await;
+    let client = stage.client(1, seconds(1));
+    printed::writes(&stage, 10).await;
+    stage.kill("orders-0");
+    stage.pass(seconds(2)).await;
+    printed::writes(&stage, 30).await;
+    stage.ends_well(seconds(60), vec![client]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn after_a_restart_it_opens_only_while_the_operator_runs() {
     let stage = Stage::ready(Setup::new(11_252).spec(one_replica)).await;
     let client = stage.client(1, seconds(1));

@@ -109,9 +109,14 @@ impl Door {
     /// Whether a user has accepted data loss in a `Failover` that names this pod.
     fn accepted(&self, namespace: &str, pod: &str) -> bool {
         let requests = self.0.api.all("failovers", namespace);
-        requests
-            .iter()
-            .any(|request| request["spec"]["mode"] == "Forced" && request["spec"]["target"] == pod)
+        let group = self.0.api.find("availabilitygroups", namespace, group_of(pod));
+        let is_alone = |it: &serde_json::Value| {
+            it["status"]["replicas"].as_array().is_some_and(|all| all.len() == 1)
+        };
+        group.is_some_and(|it| is_alone(&it))
+            || requests.iter().any(|request| {
+                request["spec"]["mode"] == "Forced" && request["spec"]["target"] == pod
+            })
     }
 
     /// Checks that the upgrade has recorded an irreversible step before it sends the step to a link

@@ -126,6 +126,9 @@ pub struct Switches {
     /// FAILOVER fails with 41131 while the replica's own endpoint is stopped. Nobody is known to
     /// have tried it.
     pub failover_needs_endpoint: bool,
+    /// FAILOVER promotes the only replica of a group, as Microsoft's agent for Pacemaker needs.
+    /// Otherwise it fails with 41142, and only the forced form does. Nobody is known to have tried it.
+    pub lone_replica_fails_over: bool,
     /// Time after the change of the role by OFFLINE for which SET (ROLE = SECONDARY) fails
     /// with 41104. Seen (N): repeat every 3 s, lab.
     pub set_role_after_offline: Duration,
@@ -524,6 +527,7 @@ const DEFAULTS: Switches = Switches {
     recovers_in: Duration::from_millis(300),
     offline_secondary_fails_over: false,
     failover_needs_endpoint: false,
+    lone_replica_fails_over: true,
     set_role_after_offline: Duration::from_secs(3),
     set_role_needs_primary: false,
     stuck_41104: Some(Duration::from_secs(10)),
@@ -658,6 +662,7 @@ two_way! {
     configuration_only_accepts_offline deny_cuts_connections checks_outbound told_replicas_call
     cling commit_quorum_beside_configuration_only joins_resolving shows_pending_failover
     offline_secondary_fails_over failover_needs_endpoint set_role_needs_primary
+    lone_replica_fails_over
     yields_to_higher_numbers log_held_for_absent_replicas old_copies_block_seeding
     idle_stays_synchronizing returns_idle set_role_needs_connection shutdown_is_silent
     join_after_drop_fails cluster_states_are_empty backup_percent_covers_log

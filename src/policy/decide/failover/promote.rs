@@ -182,6 +182,19 @@ fn refused(
     if is_going_back(view, candidate) {
         return go_back(view, candidate, group.number, &why);
     }
+    // The forced form is the documented one for a group without another replica (SQL Server docs,
+    // "Configure custom logic"), and no other copy has a commit that it could lose.
+    let is_alone = group.members.len() == 1 && view.observation.replicas.keys().eq([candidate]);
+    if is_alone && view.observation.election_age < FAILOVER_START_TIMEOUT {
+        let forced = Step::Failover {
+            replica: candidate.clone(),
+            epoch: view.record.epoch,
+            number: group.number,
+            force: true,
+            start_endpoint_without: None,
+        };
+        return promoting(view, &format!("{why}; forcing the only replica")).wave([forced]);
+    }
     pass_over(view, &why)
 }
 

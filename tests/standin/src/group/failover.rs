@@ -65,7 +65,9 @@ pub async fn failover(
             ),
         ));
     }
-    if shared.faults.get().refuses_failover {
+    let is_alone = group.state().copy.config.replicas.len() == 1;
+    let switches = shared.faults.get();
+    if switches.refuses_failover || is_alone && !force && !switches.lone_replica_fails_over {
         return Err(refused(&group.name));
     }
     let open = shared.identity.endpoint().is_some_and(|endpoint| endpoint.started);
