@@ -13,13 +13,13 @@
 use super::{
     Batch, Context, RunAs,
     name::{self, FENCE, FENCE_GUARD},
-    role::{locked, refuse_if},
+    role::{is_here, locked, refuse_if},
     session,
 };
 use crate::{
     decide::diagnose::utc,
     model::{
-        DatabaseName, Fence, FenceState, LoginName,
+        DatabaseName, Fence, FenceState, LoginName, Role,
         managed::ObjectKind,
         name::{bracket, literal},
         stage_fence::{StageFence, StageState},
@@ -197,7 +197,8 @@ fn moment(second: i64) -> String {
 ///
 /// The batch fails while such a session is left, because the operator does not repeat it after a
 /// success. It also fails on a primary, where writers belong.
-pub(super) fn end_sessions() -> Batch {
+pub(super) fn end_sessions(context: &Context<'_>) -> Batch {
+    let is_primary = is_here(&context.group.name, &format!("rs.role = {}", Role::Primary.number()));
     let left = format!(
         "{} AND s.login_time <= @now AND NOT EXISTS (SELECT 1 FROM sys.dm_exec_requests AS q \
          WHERE q.session_id = s.session_id AND q.command = N'KILLED/ROLLBACK')",
@@ -215,7 +216,7 @@ BEGIN
     SET @round = @round + 1;
 END;
 {}",
-        refuse_if(IS_PRIMARY, guard::CHANGED, "it is a primary again"),
+        refuse_if(&is_primary, guard::CHANGED, "it is a primary again"),
         session::kill_all(&left).replace('\n', "\n    "),
         refuse_if(&any, guard::BUSY, "client sessions are still open")
     );

@@ -168,7 +168,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         }
         Step::SetStageFence { fence, .. } => Ok(fence::set_on_stage(fence, context)),
         Step::EndWriters { .. } => one(fence::end_writers()),
-        Step::EndSessions { .. } => one(fence::end_sessions()),
+        Step::EndSessions { .. } => one(fence::end_sessions(context)),
         Step::Link { step, .. } => {
             let secrets = distributed::LinkSecrets { runner: None, random: context.random };
             distributed::batches(&context.group.name, step, "", &secrets)

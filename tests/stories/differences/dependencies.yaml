@@ -5,21 +5,15 @@
   cases:
     sys.availability_groups.sequence_number is NULL: {stops: Failovers, says: "1 of 3 voters joined"}
 - needs: show each replica's role and connection
-  otherwise: No election ends, and no group serves.
+  otherwise: No election ends while they are hidden, and a primary is replaced.
   question: Does every replica show its role
   cases:
     sys.dm_hadr_availability_replica_states.role is NULL: {stops: Failovers, says: "refused to promote"}
     sys.dm_hadr_availability_replica_states.role has an unknown value: {stops: Failovers, says: "refused to promote"}
+    a row of sys.dm_hadr_availability_replica_states comes late on the primary: {stops: Update}
     sys.dm_hadr_availability_replica_states.connected_state is NULL: {stops: Failovers, says: "1 of 3 voters joined"}
     sys.dm_hadr_availability_replica_states.connected_state has an unknown value: {stops: Failovers, says: "1 of 3 voters joined"}
-- needs: show the group on its primary at all times
-  otherwise: The primary is cut off and replaced, and writes pause.
-  question: Does every replica show its role
-  cases:
-    a row of sys.availability_groups is missing on the primary: {stops: Update}
-    a row of sys.availability_groups comes late on the primary: {stops: Update}
-    a row of sys.dm_hadr_availability_replica_states comes late on the primary: {stops: Update}
-- needs: show the members' modes and the commit quorum, and change them when it is told to
+- needs: show the members' modes and addresses and the commit quorum, and change them when it is told to
   otherwise: The group is not Ready.
   question: Does every replica show the modes
   cases:
@@ -28,6 +22,7 @@
     sys.availability_groups.required_synchronized_secondaries_to_commit is NULL: {stops: Failovers, says: "shows no effect"}
     sys.availability_replicas.seeding_mode is NULL: {stops: Rebuild, says: "shows no effect"}
     sys.availability_replicas.seeding_mode has an unknown value: {stops: Restore, says: "shows no effect"}
+    sys.availability_replicas.endpoint_url is NULL: {stops: ChangeOfRegion, says: "shows no effect"}
     MODIFY REPLICA is slow: {stops: Rebuild, says: "shows no effect"}
 - needs: show whether a copy is synchronized or suspended
   otherwise: The group is not Ready, and updates and upgrades wait.
@@ -50,11 +45,14 @@
   question: Is a primary with a long transaction OFFLINE
   cases:
     OFFLINE is slow: {stops: Failovers, says: "the switchover was not possible"}
-- needs: promote a synchronized secondary at the first FAILOVER
-  otherwise: A switchover is given up, and the old primary or another secondary serves.
-  question: Is a replica PRIMARY within 6 s
+- needs: promote a secondary at the first FAILOVER, also with a stopped endpoint
+  otherwise: A failover takes up to a minute longer. A `Failover` may fail, and has to be made again.
+  question: Is a secondary promoted by FAILOVER while its mirroring endpoint
   cases:
     FAILOVER has no effect at first: {stops: Failovers, says: "the switchover was not possible"}
+    FORCE_FAILOVER_ALLOW_DATA_LOSS has no effect at first: {stops: ForcedFailover}
+    switch failover_needs_endpoint is flipped: {stops: ForcedFailover}
+    the promotion of a distributed AG is slow: {stops: ChangeOfRegion, says: "takeover is unconfirmed"}
     FAILOVER is refused once: {stops: Failovers, says: "the switchover was not possible"}
 - needs: connect a secondary within 45 s after `SET (ROLE = SECONDARY)`
   otherwise: Quorate starts that over, and a failover takes minutes.
@@ -75,7 +73,7 @@
   otherwise: No backup is taken, and the group is not Recoverable.
   question: Are the rights of Quorate's login enough
   cases:
-    switch url_needs_sysadmin is flipped: {stops: Restore, says: "permission"}
+    switch url_needs_sysadmin is flipped: {stops: Restore, says: "StoreRefused"}
 - needs: accept a key for S3 that has `/` or `+`
   otherwise: Backups and restores fail until the store has another key.
   question: Is a key with / or + accepted
@@ -88,6 +86,12 @@
     REMOVE DATABASE is slow: {stops: UpgradeByBackups, says: "dropping the restored copy"}
     SET HADR OFF is slow: {stops: Upgrade, says: "from the group fails"}
     switch secondaries_of_forwarders_leave is flipped: {stops: Upgrade, says: "from the group fails"}
+- needs: show the last commit of a database, and how much log the other side of a distributed AG has
+  otherwise: No upgrade and no change of region begins. Production is not touched.
+  question: Do both sides of a distributed AG show their last commit
+  cases:
+    sys.dm_hadr_database_replica_states.last_commit_lsn is NULL: {stops: UpgradeByBackups, says: "does not show the last commit"}
+    sys.dm_hadr_database_replica_states.last_hardened_lsn is NULL: {stops: Upgrade, says: "does not show how much"}
 - needs: seed an encrypted database
   otherwise: A new replica gets no copy of a database with TDE, and the group is not Ready.
   question: Is an encrypted database seeded

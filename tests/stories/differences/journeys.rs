@@ -95,7 +95,7 @@ async fn crash_primary(trial: &Trial, stage: &Stage, group: &str) -> Way {
 }
 
 /// Makes a `Failover`, and waits until it is served. A person makes another one if it was refused
-/// before anything was done.
+/// before anything was done, or its election was closed.
 async fn request(trial: &Trial, stage: &Stage, make: impl Fn(&str)) -> Way {
     let count = Cell::new(0);
     let is_served = || {
@@ -104,7 +104,9 @@ async fn request(trial: &Trial, stage: &Stage, make: impl Fn(&str)) -> Way {
             make(&name);
             return false;
         };
-        count.update(|it| it + u32::from(made["status"].to_string().contains("NotLegal")));
+        let status = made["status"].to_string();
+        let is_refused = status.contains("NotLegal") || status.contains("ElectionClosed");
+        count.update(|it| it + u32::from(is_refused));
         stage.answer(&name) == Some(true)
     };
     trial.until(&[stage], "the Failover", is_served).await
@@ -239,19 +241,21 @@ async fn forced_failover(trial: &Trial) -> Ending {
 /// A person resumes the copies on the former primary, as often as the status asks for it.
 async fn gives_up(trial: &Trial, stage: &Stage) -> Way {
     let person = stage.connection("person", &direct("orders-0")).in_master();
+    let is_named =
+        |database: &str| stage.message("Ready").contains(&format!("{database} on orders-0"));
+    let has_synchronized = || stage.condition("Synchronized").is_some_and(|it| it.0 == "True");
     for pause in [3, 100, 100] {
-        stage.pass(seconds(3)).await;
-        for database in ["orders", IDLE] {
-            if stage.message("Ready").contains(&format!("{database} on orders-0")) {
-                drop(person.run(&format!("ALTER DATABASE [{database}] SET HADR RESUME;")).await);
-            }
+        let asks = || is_named("orders") || is_named(IDLE) || has_synchronized();
+        trial.until(&[stage], "the status asks for RESUME", asks).await?;
+        for database in ["orders", IDLE].into_iter().filter(|it| is_named(it)) {
+            drop(person.run(&format!("ALTER DATABASE [{database}] SET HADR RESUME;")).await);
         }
         let from = stage.plane.clock.elapsed();
-        let is_over = || {
-            !stage.message("Ready").contains(" on orders-0")
-                || stage.plane.clock.elapsed() - from > seconds(pause)
-        };
+        let is_over = || has_synchronized() || stage.plane.clock.elapsed() - from > seconds(pause);
         trial.until(&[stage], "the effect of RESUME", is_over).await?;
+        if has_synchronized() {
+            break;
+        }
     }
     updates(trial, stage).await
 }

@@ -143,6 +143,9 @@ impl Trial {
             faults.set(|now| *now = switches);
         }
         stage.plane.history.note("story", format!("the engine differs no more: {way:?}"));
+        if std::env::var_os("QUORATE_CASE").is_some() && !self.differences.is_empty() {
+            println!("{}", stage.plane.history.text());
+        }
         Ending { stall: way.err(), pause, possible }
     }
 }

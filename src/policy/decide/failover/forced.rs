@@ -14,7 +14,9 @@ use crate::{
         observation::{EXPIRED, GroupFacts, Request},
         pages,
         reason::{Effect, Severity},
-        timing::{BUSY_POLL_INTERVAL, SILENT_CANDIDATE_TIMEOUT, VOTER_TIMEOUT},
+        timing::{
+            BUSY_POLL_INTERVAL, ROLE_CHANGE_TIMEOUT, SILENT_CANDIDATE_TIMEOUT, VOTER_TIMEOUT,
+        },
     },
     model::{DatabaseName, Mode, ReplicaName, SequenceNumber, election::Forced},
 };
@@ -39,7 +41,11 @@ pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Option<St
     if record.cause.request.as_ref() == Some(&request.uid) {
         // A planned request stays valid for the next election. `switchover` answers it when a
         // primary serves.
-        return if record.is_settled() && request.forced {
+        // Too few voters may be left for another election, which would end a forced request.
+        let has_failed = usual.reason.severity() == Severity::Blocked
+            && view.observation.election_age >= ROLE_CHANGE_TIMEOUT
+            && view.answers_without_role(record.primary());
+        return if request.forced && (record.is_settled() || has_failed) {
             refused(request, Reason::ElectionClosed, came_to_nothing(record))
         } else {
             Continue(None)

@@ -311,6 +311,13 @@ fn keeps_up(database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
     let state = database.remote.get(name).map(String::as_str);
     state == Some(SYNCHRONIZED)
         || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
+        // It lacks nothing, and only the other group can write the log that it awaits.
+        || database.is_forwarded && is_awaiting_log(database, name)
+}
+
+fn is_awaiting_log(database: &GroupDatabase, name: &ReplicaName) -> bool {
+    let queue = database.behind.get(name).map_or(0, |behind| behind.send_queue);
+    database.remote.get(name).is_some_and(|state| awaits_log(state, queue))
 }
 
 /// A sentence about what an incomplete replica lacks, with SQL Server's reason why the last copy
@@ -366,20 +373,19 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
 }
 
 /// Sends CHECKPOINT for the synchronous copies that [await log](awaits_log). The primary of a group
-/// that follows another one cannot write, and its own copy is not SYNCHRONIZED.
+/// that follows another one cannot write.
 pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
     let Some(own) = view.primary() else { return vec![] };
-    let waits = |name: &ReplicaName, state: &str, database: &GroupDatabase| {
-        let queue = database.behind.get(name).map_or(0, |behind| behind.send_queue);
+    let waits = |name: &ReplicaName, database: &GroupDatabase| {
         let lasting = view.replica(name).map_or(Duration::ZERO, |replica| replica.incomplete_for);
         view.mode_of(name) == Mode::Synchronous
             && lasting >= CHECKPOINT_DELAY
-            && awaits_log(state, queue)
+            && is_awaiting_log(database, name)
     };
-    let databases = own.databases.iter();
-    let written = databases.filter(|(_, database)| database.local.as_deref() == Some(SYNCHRONIZED));
-    let behind = written.filter(|(_, database)| {
-        database.remote.iter().any(|(name, state)| waits(name, state, database))
+    let behind = own.databases.iter().filter(|(_, database)| {
+        database.local.as_deref() == Some(SYNCHRONIZED)
+            && !database.is_forwarded
+            && database.remote.keys().any(|name| waits(name, database))
     });
     let replica = view.record.primary();
     behind

@@ -90,7 +90,9 @@ pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
 /// ADD REPLICA, REMOVE REPLICA and changes of modes, until the configuration is what the spec asks
 /// for.
 pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
-    let Some(own) = view.primary() else { return vec![] };
+    // A list without the primary itself says nothing about who else is missing.
+    let is_complete = |own: &&GroupFacts| own.members.contains_key(view.record.primary());
+    let Some(own) = view.primary().filter(is_complete) else { return vec![] };
     let mut steps: Vec<_> = connections(view, own).collect();
     // An upgrade counts the replicas, trusts their certificates and fences them. Therefore no new one
     // is added, and none is removed, while it runs.
@@ -102,6 +104,10 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
             && !held_log::keeps_out(view, name, *mode)
             && (!has_upgrade || held_log::was_given_up(view, name));
         if may_join && !own.members.contains_key(name) && setup::ready(view.observation, name) {
+            // Its way back into the group would discard the commits that only it has.
+            if view.member(name).is_some() && !rejoin::may_lose(view, name) {
+                continue;
+            }
             if let Some(leave) = rejoin::forget_membership(view, name) {
                 steps.push(leave);
                 continue;

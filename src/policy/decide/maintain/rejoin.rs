@@ -307,7 +307,7 @@ fn may_disconnect_primary(view: &View<'_>, rejoining: &ReplicaName) -> bool {
 
 /// Whether the operator may discard what only this replica has. After a forced failover it may do
 /// so only if the user allowed it.
-fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
+pub fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
     !super::suspended::is_left_behind(view, name) || view.record.may_discard()
 }
 

@@ -236,6 +236,9 @@ pub struct GroupDatabase {
     /// them.
     #[serde(default)]
     pub seeding: BTreeSet<ReplicaName>,
+    /// Whether this primary only passes on the log of another group, and cannot write any.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_forwarded: bool,
     /// Whether a seeding is filling the local copy. Only a secondary knows it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_arriving: bool,

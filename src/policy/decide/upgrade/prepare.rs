@@ -60,6 +60,14 @@ pub fn seed(view: &UpgradeView<'_>) -> Plan {
     if let Some(what) = transport.lag(view) {
         return view.wait(Reason::Seeding, what);
     }
+    // Without it, production would stay read-only for a check that cannot pass.
+    let is_hidden = |database: &&_| {
+        view.production.primary_facts().is_some_and(|facts| facts.last_commit(database).is_none())
+    };
+    if let Some(database) = view.databases().iter().find(is_hidden) {
+        let what = format!("SQL Server does not show the last commit of {database}");
+        return view.wait(Reason::Seeding, what);
+    }
     let next = if is_held_by_rehearsal(view) {
         UpgradeStep::Rehearsing
     } else {

@@ -315,10 +315,7 @@ fn behind(view: &UpgradeView<'_>) -> Option<String> {
         if !link.databases.get(database).is_some_and(CopyFacts::follows) {
             return Some(format!("copying {database} to {forwarder}{}", progress(own, database)));
         }
-        // Behind the fence, these two show that the stage has everything.
-        if own.last_commit(database).is_none() {
-            return Some(format!("SQL Server does not show the last commit of {database}"));
-        }
+        // Behind the fence, this shows that the stage has everything.
         if link.databases.get(database).is_some_and(|copy| copy.hardened.is_none()) {
             return Some(format!("SQL Server does not show how much of {database} the stage has"));
         }
