@@ -404,7 +404,10 @@ async fn is_free(stage: &Stage) {
     stage.until("production takes part in nothing", seconds(30), free).await;
     stage.pass(seconds(5)).await;
     for pod in stage.replicas() {
-        let links = "SELECT g.name FROM sys.availability_groups AS g WHERE g.is_distributed = 1";
+        // A secondary goes on listing the name, without a role.
+        let links = "SELECT g.name FROM sys.availability_groups AS g JOIN \
+                     sys.dm_hadr_availability_replica_states AS r ON r.group_id = g.group_id \
+                     WHERE g.is_distributed = 1";
         let left = stage.connection("person", &direct(&pod)).in_master().run(links).await.unwrap();
         stage.check(left.iter().all(Vec::is_empty), &format!("{pod} still has the link"));
     }

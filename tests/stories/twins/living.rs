@@ -228,7 +228,8 @@ async fn a_pruned_twin_makes_no_second_writer_and_a_leader_parts_and_meets_again
     regions.until("it stalls", 30, || has(west, "Stalled", "True", "StillFollowing")).await;
     east.change(prune);
     regions.until("the east is alone", 60, || east.group()["status"]["twin"].is_null()).await;
-    let left = "SELECT (SELECT COUNT(*) FROM sys.availability_groups WHERE is_distributed = 1) \
+    let left = "SELECT (SELECT COUNT(*) FROM sys.availability_groups AS g JOIN \
+                sys.dm_hadr_availability_replica_states AS r ON r.group_id = g.group_id WHERE g.is_distributed = 1) \
                 + (SELECT COUNT(*) FROM sys.server_principals WHERE name LIKE N'%twin%')";
     assert_eq!(count(east, left).await, Some(0));
     regions

@@ -182,11 +182,13 @@ async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_productio
     };
     allowing(30);
     rests_with(&stage, "RehearsalFailed").await;
+    stage.pass(seconds(1)).await;
     is_stalled("RehearsalFailed", &["01-invoice.sql", "8134", "correct the script"]);
     assert_eq!(result(&stage)["result"], "Failed");
     assert!(!told(&stage).contains("is gone"), "its user is there");
     files(&stage, json!({ "01-invoice.sql": SCRIPT, "02-backfill.sql": SLOW }));
     rests_with(&stage, "WindowTooLong").await;
+    stage.pass(seconds(1)).await;
     is_stalled(
         "WindowTooLong",
         &["(limit 30 s)", "02-backfill.sql", "raise spec.readOnly.maximumSeconds"],

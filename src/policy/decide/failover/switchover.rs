@@ -14,7 +14,7 @@ use crate::{
         pause::{self, OVERRIDE},
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
-    model::{ReplicaName, pause::PauseDelay},
+    model::{Mode, ReplicaName, pause::PauseDelay},
 };
 use std::ops::ControlFlow::{self, Break, Continue};
 
@@ -186,7 +186,7 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if request.target.as_ref() == Some(primary) {
         return answer(true, Reason::SwitchoverCompleted, format!("{primary} is primary already"));
     }
-    if awaits_former_primary(view, request) {
+    if awaits_former_primary(view, request) || awaits_secondaries(view, request) {
         return Continue(None);
     }
     if let Some(why) = illegal(view, request.target.as_ref()) {
@@ -247,6 +247,23 @@ fn awaits_former_primary(view: &View<'_>, request: &Request) -> bool {
     let is_back =
         view.record.last().followers.contains(target) && illegal(view, Some(target)).is_none();
     !is_back && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
+}
+
+/// Secondaries synchronize only a moment after they have joined a new primary.
+fn awaits_secondaries(view: &View<'_>, request: &Request) -> bool {
+    let target = request.target.as_ref();
+    let is_early = matches!(
+        illegal(view, target),
+        Some(
+            NoSwitchover::TargetBehind(..)
+                | NoSwitchover::NoCandidate
+                | NoSwitchover::BelowQuorum { .. }
+        )
+    );
+    is_early
+        && view.record.cause.from.is_some()
+        && target.is_none_or(|target| view.mode_of(target) == Mode::Synchronous)
+        && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
 }
 
 /// Whether the election for this request made the present primary. If a forced election was closed,

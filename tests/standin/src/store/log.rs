@@ -27,6 +27,10 @@ pub struct Statement {
     pub parameters: Vec<(String, Cell)>,
 }
 
+/// The statement with which a CHECKPOINT writes to the log. It changes nothing, and is no
+/// transaction of a client (SQL Server docs, "Database checkpoints").
+pub const CHECKPOINT: &str = "DROP TABLE IF EXISTS main.`~checkpoint`";
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Position in the log. Positions begin at 1 and have no gaps.

@@ -101,7 +101,7 @@ impl Session {
                 if SYSTEM.contains(&database.as_str()) {
                     return Ok(());
                 }
-                self.write_to_log(&database).await
+                self.write_all(&database, &[(crate::store::log::CHECKPOINT.into(), vec![])]).await
             }
         }
     }

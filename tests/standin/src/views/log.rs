@@ -105,11 +105,8 @@ fn records(state: &State, database: &str) -> Rows {
     let mut rows = Vec::new();
     for record in database.records_after(database.truncated(), usize::MAX) {
         let id = text(format!("0000:{:08x}", record.lsn));
-        let name = text(if record.statements.is_empty() {
-            "QDS base transaction"
-        } else {
-            "user_transaction"
-        });
+        let is_own = record.statements.iter().all(|it| it.sql == crate::store::log::CHECKPOINT);
+        let name = text(if is_own { "QDS base transaction" } else { "user_transaction" });
         let commit = Lsn::of(record.lsn);
         let ended =
             jiff::Timestamp::from_microsecond(shared.clock.local(record.at)).unwrap_or_default();
