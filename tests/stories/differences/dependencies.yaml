@@ -87,7 +87,7 @@
     SET HADR OFF is slow: {stops: Upgrade, says: "from the group fails"}
     switch secondaries_of_forwarders_leave is flipped: {stops: Upgrade, says: "from the group fails"}
 - needs: show the last commit of a database, and how much log the other side of a distributed AG has
-  otherwise: No upgrade and no change of region begins. Production is not touched.
+  otherwise: No upgrade begins. A change of region is given up, and may stop writes for a minute before that.
   question: Do both sides of a distributed AG show their last commit
   cases:
     sys.dm_hadr_database_replica_states.last_commit_lsn is NULL: {stops: UpgradeByBackups, says: "does not show the last commit"}
