@@ -52,14 +52,11 @@ pub fn read(replica: &ReplicaName, answer: &[Vec<Row>]) -> Result<Facts, String>
     let setup = read_setup(replica, format, certificates, endpoints, partners)?;
     let group = match group.first() {
         None => None,
-        Some(row) => {
-            let state = read_state(&Cells(row))?;
-            let mut databases = read_group_databases(replica, group_databases)?;
-            let is_forwarder = state.role == Role::Primary
-                && state.links.values().any(|role| *role == Role::Secondary);
-            databases.values_mut().for_each(|database| database.is_forwarded = is_forwarder);
-            Some(GroupFacts { members: read_members(members)?, databases, ..state })
-        }
+        Some(row) => Some(GroupFacts {
+            members: read_members(members)?,
+            databases: read_group_databases(replica, group_databases)?,
+            ..read_state(&Cells(row))?
+        }),
     };
     Ok(Facts {
         server,

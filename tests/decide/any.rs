@@ -89,6 +89,7 @@ fn observation(tape: &mut Tape) -> Observation {
             epoch: record.epoch,
             answer,
             over: record.epoch.is_multiple_of(2),
+            was_forced: record.epoch.is_multiple_of(3),
             sent_after: tape.time(),
         });
     observation.request = tape.pick(&[false, true]).then(|| Request {

@@ -2,15 +2,16 @@
 
 use crate::{
     commits::{create_basic, replica_clause},
-    instances::{Instances, said},
+    instances::{Instances, replica, said},
     questions::{Found, Question, answer, questions, restart, yes_or_no},
 };
 use futures::FutureExt;
+use quorate::{decide::Step, model::SequenceNumber};
 
 questions! { ABOUT_ONE_REPLICA;
-    "Is the only replica of a group promoted by FAILOVER after a restart, and can it then get \
-     another one?" yes,
-        "`lone_replica_fails_over`; else Quorate sends the forced form" => lone_replica_returns;
+    "Is the only replica of a group promoted after a restart, if need be by force, and can it \
+     then get another one?" yes,
+        "`lone_replica_fails_over`; else a group of one stays closed after a restart" => lone_replica_returns;
     "Can a basic group be created with one replica, and get the second later?" either,
         "`src/api/parse/mod.rs` refuses one replica on Standard" => basic_group_grows;
 }
@@ -26,14 +27,28 @@ async fn lone_replica_returns(instances: &Instances) -> Found {
     }
     restart(instances, 0).await?;
     let returned = async {
-        instances.failover(0, 2).await?.map_err(said)?;
+        let refusal = instances.failover(0, 2).await?.err();
+        if refusal.is_some() {
+            let (replica, number) = (replica(0), SequenceNumber(instances.state(0).await?.number));
+            let forced = Step::Failover {
+                replica,
+                epoch: 2,
+                number,
+                force: true,
+                start_endpoint_without: None,
+            };
+            instances.step(forced).await?;
+        }
         instances.until(0, |state| state.role == "PRIMARY").await?;
         let add =
             format!("ALTER AVAILABILITY GROUP [orders] ADD REPLICA ON {};", replica_clause(1));
-        instances.person(0, &add).await.map_err(said)
+        instances.person(0, &add).await.map(|_| refusal).map_err(said)
     };
-    let error = returned.await.err();
-    yes_or_no(error.is_none(), error.unwrap_or("no error".into()))
+    match returned.await {
+        Ok(None) => yes_or_no(true, "by FAILOVER"),
+        Ok(Some(refusal)) => yes_or_no(true, format!("by force, after {refusal}")),
+        Err(error) => yes_or_no(false, error),
+    }
 }
 
 async fn basic_group_grows(instances: &Instances) -> Found {

@@ -63,9 +63,8 @@ async fn three_replicas_shrink_to_one_with_a_warning_wherever_the_primary_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_forced_if_sql_server_refuses_failover_without_another_replica() {
-    let setup =
-        Setup::new(12_412).spec(one_replica).switch(|it| it.lone_replica_fails_over = false);
+async fn it_also_opens_if_sql_server_promotes_it_without_force() {
+    let setup = Setup::new(12_412).spec(one_replica).switch(|it| it.lone_replica_fails_over = true);
     let stage = Stage::ready(setup).await;
     let client = stage.client(1, seconds(1));
     printed::writes(&stage, 10).await;

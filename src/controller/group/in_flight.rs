@@ -188,8 +188,9 @@ impl InFlight {
     /// If `step` is a FAILOVER, notes the attempt before the statement is sent, because the
     /// response may be lost.
     pub fn sending(&mut self, step: &Step) {
-        if let Step::Failover { epoch, .. } = step {
-            self.failover = Some(FailoverMemo::new(*epoch, FailoverAnswer::Unknown));
+        if let Step::Failover { epoch, force, .. } = step {
+            let memo = FailoverMemo::new(*epoch, FailoverAnswer::Unknown);
+            self.failover = Some(FailoverMemo { was_forced: *force, ..memo });
             self.failover_sent = Some(Instant::now());
             self.pending = None;
         }
@@ -289,12 +290,13 @@ impl InFlight {
             return;
         }
         let over = self.failover.is_some_and(|memo| memo.over);
+        let was_forced = self.failover.is_some_and(|memo| memo.was_forced);
         let answer = match answer {
             Ok(()) => FailoverAnswer::Accepted,
             Err(error) if error.is_transient() => return self.failover = None,
             Err(error) if error.is_doubtful() => FailoverAnswer::Unknown,
             Err(error) => error.number().map_or(FailoverAnswer::Unknown, FailoverAnswer::Refused),
         };
-        self.failover = Some(FailoverMemo { over, ..FailoverMemo::new(epoch, answer) });
+        self.failover = Some(FailoverMemo { over, was_forced, ..FailoverMemo::new(epoch, answer) });
     }
 }

@@ -213,6 +213,12 @@ impl<'a> View<'a> {
         self.member(self.record.primary())
     }
 
+    /// The same, if it lists its members. A list without the primary itself says nothing about who
+    /// else is missing.
+    pub fn primary_with_members(&self) -> Option<&'a GroupFacts> {
+        self.primary().filter(|own| own.members.contains_key(self.record.primary()))
+    }
+
     /// The commit quorum that SQL Server refused last, if it has the same primary and members now.
     pub fn refused_quorum(&self) -> Option<&'a QuorumRefused> {
         let members = self.primary()?.members.keys();

@@ -106,14 +106,19 @@ impl Door {
         effects.map_or(Verdict::Proceed, |effects| effects.next(label))
     }
 
-    /// Whether a user has accepted data loss in a `Failover` that names this pod.
+    /// Whether a user has accepted data loss in a `Failover` that names this pod, or SQL Server has
+    /// refused to promote the only replica of a group.
     fn accepted(&self, namespace: &str, pod: &str) -> bool {
         let requests = self.0.api.all("failovers", namespace);
         let group = self.0.api.find("availabilitygroups", namespace, group_of(pod));
         let is_alone = |it: &serde_json::Value| {
             it["status"]["replicas"].as_array().is_some_and(|all| all.len() == 1)
         };
-        group.is_some_and(|it| is_alone(&it))
+        let was_refused = || {
+            let lines = self.0.history.lines();
+            lines.iter().any(|line| line.who.ends_with(pod) && line.what.contains("Msg 41142"))
+        };
+        group.is_some_and(|it| is_alone(&it)) && was_refused()
             || requests.iter().any(|request| {
                 request["spec"]["mode"] == "Forced" && request["spec"]["target"] == pod
             })

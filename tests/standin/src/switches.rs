@@ -527,7 +527,7 @@ const DEFAULTS: Switches = Switches {
     recovers_in: Duration::from_millis(300),
     offline_secondary_fails_over: false,
     failover_needs_endpoint: false,
-    lone_replica_fails_over: true,
+    lone_replica_fails_over: false,
     set_role_after_offline: Duration::from_secs(3),
     set_role_needs_primary: false,
     stuck_41104: Some(Duration::from_secs(10)),
@@ -662,8 +662,8 @@ two_way! {
     configuration_only_accepts_offline deny_cuts_connections checks_outbound told_replicas_call
     cling commit_quorum_beside_configuration_only joins_resolving shows_pending_failover
     offline_secondary_fails_over failover_needs_endpoint set_role_needs_primary
-    lone_replica_fails_over
-    yields_to_higher_numbers log_held_for_absent_replicas old_copies_block_seeding
+    lone_replica_fails_over yields_to_higher_numbers log_held_for_absent_replicas
+    old_copies_block_seeding
     idle_stays_synchronizing returns_idle set_role_needs_connection shutdown_is_silent
     join_after_drop_fails cluster_states_are_empty backup_percent_covers_log
     recovery_shows_on_secondaries differential_base_survives backs_up_unacknowledged failover_forks

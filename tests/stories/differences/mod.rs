@@ -24,7 +24,7 @@ use trial::{Difference, Ending, Trial};
 /// By how much writes may pause longer than on the usual engine.
 const PAUSE_MARGIN: Duration = Duration::from_secs(5);
 /// How many distortions, and how many switches, are played at once.
-const BUNDLE: (usize, usize) = (7, 4);
+const BUNDLE: (usize, usize) = (11, 8);
 /// These switches break an instance or its data on purpose. They describe no other engine.
 const FAULTS: [&str; 6] = [
     "refuses_failover",

@@ -273,7 +273,10 @@ impl Election {
             epoch,
             resumable,
             phase: Phase::Open { last: self.last().clone(), unsettled, old_primary },
-            cause: Cause { from: cause.from.or_else(|| Some(self.primary().clone())), ..cause },
+            cause: Cause {
+                from: cause.from.or_else(|| Some(self.last().primary.clone())),
+                ..cause
+            },
             times: Times { suspected, opened: Some(at), ..Times::default() },
             ..self.with_former_primary()
         }

@@ -185,7 +185,7 @@ fn refused(
     // The forced form is the documented one for a group without another replica (SQL Server docs,
     // "Configure custom logic"), and no other copy has a commit that it could lose.
     let is_alone = group.members.len() == 1 && view.observation.replicas.keys().eq([candidate]);
-    if is_alone && view.observation.election_age < FAILOVER_START_TIMEOUT {
+    if is_alone && view.observation.failover.is_some_and(|memo| !memo.was_forced) {
         let forced = Step::Failover {
             replica: candidate.clone(),
             epoch: view.record.epoch,

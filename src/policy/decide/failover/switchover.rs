@@ -169,7 +169,8 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
             let message = format!("{primary} responds as primary: nothing was forced");
             answer(false, Reason::ElectionClosed, message)
         } else {
-            let why = "the switchover was not possible without data loss";
+            let why =
+                "the switchover was not possible, and lost nothing; see the events of the group";
             let message = format!("{primary} is primary: {why}; epoch {}", record.epoch);
             answer(false, Reason::NotSynchronized, message)
         };
@@ -186,10 +187,11 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if request.target.as_ref() == Some(primary) {
         return answer(true, Reason::SwitchoverCompleted, format!("{primary} is primary already"));
     }
-    if awaits_former_primary(view, request) || awaits_secondaries(view, request) {
+    let obstacle = illegal(view, request.target.as_ref());
+    if is_too_early(view, request, obstacle.as_ref()) {
         return Continue(None);
     }
-    if let Some(why) = illegal(view, request.target.as_ref()) {
+    if let Some(why) = obstacle {
         return answer(false, Reason::NotLegal, why.to_string());
     }
     if awaited(view, request).is_some() {
@@ -235,35 +237,20 @@ fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
     Some((Reason::PauseTooLong, message))
 }
 
-/// A switchover is complete a moment before its old primary can be elected again. A request to move
-/// back waits for that.
-fn awaits_former_primary(view: &View<'_>, request: &Request) -> bool {
-    let cause = &view.record.cause;
-    let Some(target) =
-        request.target.as_ref().filter(|_| cause.planned && request.target == cause.from)
-    else {
-        return false;
+/// An election is complete a moment before its secondaries have synchronized, and before its old
+/// primary can be elected again. A request waits for that.
+fn is_too_early(view: &View<'_>, request: &Request, obstacle: Option<&NoSwitchover<'_>>) -> bool {
+    use NoSwitchover::{BelowQuorum, NoCandidate, TargetBehind};
+    let (cause, target) = (&view.record.cause, request.target.as_ref());
+    let is_on_its_way = match target.filter(|_| cause.planned && request.target == cause.from) {
+        Some(former) => obstacle.is_some() || !view.record.last().followers.contains(former),
+        None => {
+            matches!(obstacle, Some(TargetBehind(..) | NoCandidate | BelowQuorum { .. }))
+                && cause.from.is_some()
+                && target.is_none_or(|target| view.mode_of(target) == Mode::Synchronous)
+        }
     };
-    let is_back =
-        view.record.last().followers.contains(target) && illegal(view, Some(target)).is_none();
-    !is_back && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
-}
-
-/// Secondaries synchronize only a moment after they have joined a new primary.
-fn awaits_secondaries(view: &View<'_>, request: &Request) -> bool {
-    let target = request.target.as_ref();
-    let is_early = matches!(
-        illegal(view, target),
-        Some(
-            NoSwitchover::TargetBehind(..)
-                | NoSwitchover::NoCandidate
-                | NoSwitchover::BelowQuorum { .. }
-        )
-    );
-    is_early
-        && view.record.cause.from.is_some()
-        && target.is_none_or(|target| view.mode_of(target) == Mode::Synchronous)
-        && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
+    is_on_its_way && view.observation.election_age < SWITCHOVER_TARGET_TIMEOUT
 }
 
 /// Whether the election for this request made the present primary. If a forced election was closed,

@@ -269,9 +269,9 @@ pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(Facts { group: Some(group), databases, .. }) = view.facts(name) else { return false };
     let mode = view.mode_of(name);
     let was_not_replaced = |database: &DatabaseName| {
-        let original = view.primary().and_then(|own| own.databases.get(database));
-        original.is_some_and(|database| {
-            database.seeding_failed.contains_key(name) && !keeps_up(database, name, mode)
+        let original = view.primary().and_then(|own| Some((own, own.databases.get(database)?)));
+        original.is_some_and(|(own, database)| {
+            database.seeding_failed.contains_key(name) && !keeps_up(own, database, name, mode)
         })
     };
     follows(group, view.record.primary())
@@ -289,7 +289,11 @@ pub fn lacks_copy(view: &View<'_>, name: &ReplicaName) -> bool {
 /// rehearsal.
 pub fn is_incomplete(view: &View<'_>, name: &ReplicaName) -> bool {
     let synchronous = view.mode_of(name) == Mode::Synchronous && view.is_following(name);
-    let behind = synchronous && view.primary().is_some_and(|own| !own.synchronized(name));
+    let has_all = |own: &GroupFacts| {
+        own.members.get(name).is_some_and(|member| member.connected)
+            && own.databases.values().all(|database| lacks_nothing(own, database, name))
+    };
+    let behind = synchronous && view.primary().is_some_and(|own| !has_all(own));
     view.lent_to(name).is_none()
         && (lacks_copy(view, name) || behind && copied_to(view, name).next().is_none())
 }
@@ -301,23 +305,23 @@ pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
     name == view.record.primary()
         || view.is_following(name)
             && (!mode.holds_data()
-                || own.databases.values().all(|database| keeps_up(database, name, mode)))
+                || own.databases.values().all(|database| keeps_up(own, database, name, mode)))
 }
 
 /// Whether a replica has a database of the primary as far as its mode allows. In a group that
 /// follows another group, no copy is ever SYNCHRONIZED, not even on its own primary.
-fn keeps_up(database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
+fn keeps_up(own: &GroupFacts, database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
     let leads = database.local.as_deref() == Some(SYNCHRONIZED);
     let state = database.remote.get(name).map(String::as_str);
-    state == Some(SYNCHRONIZED)
+    lacks_nothing(own, database, name)
         || state == Some(SYNCHRONIZING) && (mode == Mode::Asynchronous || !leads)
-        // It lacks nothing, and only the other group can write the log that it awaits.
-        || database.is_forwarded && is_awaiting_log(database, name)
 }
 
-fn is_awaiting_log(database: &GroupDatabase, name: &ReplicaName) -> bool {
-    let queue = database.behind.get(name).map_or(0, |behind| behind.send_queue);
-    database.remote.get(name).is_some_and(|state| awaits_log(state, queue))
+/// Whether a copy is SYNCHRONIZED, or is known to await only log that another group has to write.
+fn lacks_nothing(own: &GroupFacts, database: &GroupDatabase, name: &ReplicaName) -> bool {
+    let Some(state) = database.remote.get(name) else { return false };
+    let is_idle = database.behind.get(name).is_some_and(|it| awaits_log(state, it.send_queue));
+    state == SYNCHRONIZED || own.is_forwarder() && is_idle
 }
 
 /// A sentence about what an incomplete replica lacks, with SQL Server's reason why the last copy
@@ -375,17 +379,18 @@ pub fn incomplete_in_words(view: &View<'_>, name: &ReplicaName) -> Message {
 /// Sends CHECKPOINT for the synchronous copies that [await log](awaits_log). The primary of a group
 /// that follows another one cannot write.
 pub fn checkpoints(view: &View<'_>) -> Vec<Step> {
-    let Some(own) = view.primary() else { return vec![] };
-    let waits = |name: &ReplicaName, database: &GroupDatabase| {
+    let Some(own) = view.primary().filter(|own| !own.is_forwarder()) else { return vec![] };
+    let waits = |name: &ReplicaName, state: &str, database: &GroupDatabase| {
+        // A CHECKPOINT does no harm if the queue is not known.
+        let queue = database.behind.get(name).map_or(0, |behind| behind.send_queue);
         let lasting = view.replica(name).map_or(Duration::ZERO, |replica| replica.incomplete_for);
         view.mode_of(name) == Mode::Synchronous
             && lasting >= CHECKPOINT_DELAY
-            && is_awaiting_log(database, name)
+            && awaits_log(state, queue)
     };
     let behind = own.databases.iter().filter(|(_, database)| {
         database.local.as_deref() == Some(SYNCHRONIZED)
-            && !database.is_forwarded
-            && database.remote.keys().any(|name| waits(name, database))
+            && database.remote.iter().any(|(name, state)| waits(name, state, database))
     });
     let replica = view.record.primary();
     behind

@@ -90,9 +90,7 @@ pub fn seeding_again(view: &View<'_>) -> Vec<Step> {
 /// ADD REPLICA, REMOVE REPLICA and changes of modes, until the configuration is what the spec asks
 /// for.
 pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
-    // A list without the primary itself says nothing about who else is missing.
-    let is_complete = |own: &&GroupFacts| own.members.contains_key(view.record.primary());
-    let Some(own) = view.primary().filter(is_complete) else { return vec![] };
+    let Some(own) = view.primary_with_members() else { return vec![] };
     let mut steps: Vec<_> = connections(view, own).collect();
     // An upgrade counts the replicas, trusts their certificates and fences them. Therefore no new one
     // is added, and none is removed, while it runs.

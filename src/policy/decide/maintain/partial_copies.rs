@@ -45,7 +45,7 @@ pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
 }
 
 fn remember(view: &View<'_>, record: &mut Election) {
-    let Some(own) = view.primary() else { return };
+    let Some(own) = view.primary_with_members() else { return };
     let generation = view.observation.group.generation;
     for (name, facts, group) in view.observation.members() {
         for (database, copy) in &group.databases {

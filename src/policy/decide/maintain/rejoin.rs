@@ -333,7 +333,7 @@ pub fn forget_membership(view: &View<'_>, name: &ReplicaName) -> Option<Step> {
     let primary = view.record.primary();
     let (group, own) = view.member(name).zip(view.primary())?;
     let is_outdated = group.role != Role::Primary && group.number <= own.number;
-    (is_outdated && has_majority(view) && may_lose(view, name)).then(|| Step::Leave {
+    (is_outdated && has_majority(view)).then(|| Step::Leave {
         replica: name.clone(),
         epoch: view.record.epoch,
         primary: primary.clone(),

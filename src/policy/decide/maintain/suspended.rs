@@ -44,7 +44,7 @@ pub fn remember(
     record: &mut Election,
     is_in_order: impl Fn(&ReplicaName) -> bool,
 ) {
-    let Some(own) = view.primary() else { return };
+    let Some(own) = view.primary_with_members() else { return };
     // A promotion across a distributed AG suspends copies, too, and leaves nothing on them.
     let follows_twin = record.twin.as_ref().is_some_and(|twin| twin.state == TwinState::Following);
     let expects_suspension = follows_twin || is_stage(view) || view.record.may_discard();

@@ -236,9 +236,6 @@ pub struct GroupDatabase {
     /// them.
     #[serde(default)]
     pub seeding: BTreeSet<ReplicaName>,
-    /// Whether this primary only passes on the log of another group, and cannot write any.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_forwarded: bool,
     /// Whether a seeding is filling the local copy. Only a secondary knows it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_arriving: bool,
@@ -329,6 +326,11 @@ impl GroupFacts {
     /// The members that vote, according to this copy of the configuration.
     pub fn voters(&self) -> impl Iterator<Item = &ReplicaName> {
         self.members.iter().filter(|(_, member)| member.mode.votes()).map(|(name, _)| name)
+    }
+
+    /// Whether this primary only passes on the log of another group, and cannot write any.
+    pub fn is_forwarder(&self) -> bool {
+        self.links.values().any(|role| *role == Role::Secondary)
     }
 
     /// Whether `replica` is connected and every database is synchronized on it, from the point of

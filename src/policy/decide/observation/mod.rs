@@ -298,11 +298,14 @@ pub struct FailoverMemo {
     /// For how long the replica had been elected when the statement was sent.
     #[serde(default)]
     pub sent_after: Duration,
+    /// Whether it was the forced form.
+    #[serde(default)]
+    pub was_forced: bool,
 }
 
 impl FailoverMemo {
     pub const fn new(epoch: u64, answer: FailoverAnswer) -> Self {
-        Self { epoch, answer, over: false, sent_after: Duration::ZERO }
+        Self { epoch, answer, over: false, sent_after: Duration::ZERO, was_forced: false }
     }
 }
 

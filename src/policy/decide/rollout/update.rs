@@ -379,7 +379,7 @@ fn hand_over(
         return waits(Reason::AwaitingRestart, Message::with_remedy(why, remedy));
     };
     let cause = &view.record.cause;
-    let came_back = cause.planned && cause.from.as_ref() == Some(primary);
+    let came_back = cause.planned && cause.forced.is_none() && cause.from.as_ref() == Some(primary);
     let asks = match (group.update.mode, group.failover.mode) {
         _ if converts.is_some() => converts,
         (UpdateMode::Supervised, _) => Some("spec.update.mode is Supervised".into()),

@@ -173,7 +173,7 @@ impl Transport for DistributedGroup {
             None => {
                 let message = format!(
                     "{forwarder} lost the distributed AG before promotion: its databases cannot \
-                     be opened"
+                     be opened. If that repeats, set spec.transport to LogBackups"
                 );
                 return Some(give_up(view, Reason::StageLost, message));
             }
