@@ -69,15 +69,20 @@ impl<'a> View<'a> {
         let Some(facts) = self.facts(name) else { return self.has_exited(name, process) };
         let container = facts.origin.as_ref().and_then(|origin| origin.container.as_ref());
         let is_later = container.zip(process.container.as_ref()).is_some_and(|(it, own)| it != own);
-        // A row that is missing in a view does not prove that the process has lost its role.
-        let is_role_known = match &facts.group {
-            Some(group) => !group.hides_role,
-            None => facts.databases.values().all(|database| !database.in_group),
-        };
-        let is_same = is_role_known && process.started_as(facts.server.ticks, facts.server.started);
+        let is_same = self.knows_role_of(name)
+            && process.started_as(facts.server.ticks, facts.server.started);
         let is_its_pod = self.answering_pod(name) == Some(&process.pod);
         self.answers_without_role(name)
             && (is_its_pod && (is_same || is_later) || self.has_exited(name, process))
+    }
+
+    /// Whether a replica shows its role, or is in no group. A row that is missing in a view proves
+    /// neither.
+    pub fn knows_role_of(&self, name: &ReplicaName) -> bool {
+        self.facts(name).is_some_and(|facts| match &facts.group {
+            Some(group) => !group.hides_role,
+            None => facts.databases.values().all(|database| !database.in_group),
+        })
     }
 
     /// Whether something answers under this name that is not primary, and is not becoming it.

@@ -11,10 +11,11 @@
     sys.dm_hadr_availability_replica_states.role is NULL: {stops: Failovers, says: "refused to promote"}
     sys.dm_hadr_availability_replica_states.role has an unknown value: {stops: Failovers, says: "refused to promote"}
     a row of sys.dm_hadr_availability_replica_states comes late on the primary: {stops: Update}
+    a row of sys.availability_groups is missing on the primary: {stops: ChangeOfRegion}
     sys.dm_hadr_availability_replica_states.connected_state is NULL: {stops: Failovers, says: "1 of 3 voters joined"}
     sys.dm_hadr_availability_replica_states.connected_state has an unknown value: {stops: Failovers, says: "1 of 3 voters joined"}
 - needs: show the members' modes and addresses and the commit quorum, and change them when it is told to
-  otherwise: The group is not Ready.
+  otherwise: The group is not Ready, or a change of region is given up.
   question: Does every replica show the modes
   cases:
     sys.availability_replicas.availability_mode is NULL: {stops: Failovers, says: "availability mode"}
@@ -23,6 +24,7 @@
     sys.availability_replicas.seeding_mode is NULL: {stops: Rebuild, says: "shows no effect"}
     sys.availability_replicas.seeding_mode has an unknown value: {stops: Restore, says: "shows no effect"}
     sys.availability_replicas.endpoint_url is NULL: {stops: ChangeOfRegion, says: "shows no effect"}
+    MODIFY of a distributed AG is slow: {stops: ChangeOfRegion, says: "waiting for synchronous commit"}
     MODIFY REPLICA is slow: {stops: Rebuild, says: "shows no effect"}
 - needs: show whether a copy is synchronized or suspended
   otherwise: The group is not Ready, and updates and upgrades wait.

@@ -44,6 +44,7 @@ pub fn plan_if_due(view: &View<'_>, usual: &Plan) -> ControlFlow<Plan, Option<St
         // Too few voters may be left for another election, which would end a forced request.
         let has_failed = usual.reason.severity() == Severity::Blocked
             && view.observation.election_age >= ROLE_CHANGE_TIMEOUT
+            && view.knows_role_of(record.primary())
             && view.answers_without_role(record.primary());
         return if request.forced && (record.is_settled() || has_failed) {
             refused(request, Reason::ElectionClosed, came_to_nothing(record))

@@ -189,9 +189,14 @@ fn conditions(
     let complete = reason.is_idle()
         || reason == Reason::Hibernated
         || reason == Reason::Paused && !view.observation.postponed;
+    // The secondaries of a forwarder lack nothing if the plan is well, but an idle one may stay
+    // SYNCHRONIZING until the other group writes.
+    let is_idle_follower = is_well
+        && view.primary().is_some_and(|own| own.is_forwarder())
+        && databases::all_there(view);
     // A stage whose copies follow backups is as its spec wants it.
     let all = (available.status == Some(true) || available.reason == Reason::DatabasesRestoring)
-        && in_sync.status == Some(true)
+        && (in_sync.status == Some(true) || is_idle_follower)
         && quorum.status == Some(true);
     let why = match failing.filter(|_| reason == plan.reason && !why.is_empty()) {
         Some(failing) => why.and(failing),
