@@ -5477,7 +5477,9 @@ spec:
                     additionalProperties:
                       format: int64
                       type: integer
-                    description: Memory limit of SQL Server (`MSSQL_MEMORY_LIMIT_MB`) in MiB, by mode.
+                    description: |-
+                      Memory limit of SQL Server (`MSSQL_MEMORY_LIMIT_MB`) in MiB, by mode, for new pods. A running
+                      pod keeps the limit with which it was created.
                     type: object
                   minimumIntervalSeconds:
                     description: Minimum seconds between unplanned failovers.

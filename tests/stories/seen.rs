@@ -1,6 +1,9 @@
 //! What others have seen on a real engine, and what Quorate does about it without a person.
 
-use crate::stage::{Setup, Stage, seconds};
+use crate::{
+    on_call::faults::cordon,
+    stage::{Setup, Stage, budget, seconds},
+};
 use standin::instance::volume::Volume;
 use std::time::Duration;
 
@@ -32,4 +35,25 @@ async fn a_copy_that_a_full_volume_has_suspended_is_resumed_once_there_is_room()
     server.instance.shared().occupy(Volume::Data, 0);
     stage.ends_well(seconds(150), vec![client]).await;
     stage.check(stage.events("CopyDropped").is_empty(), "the copy was seeded again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_was_removed_while_its_pod_was_away_is_added_again() {
+    budget(90_000);
+    let stage = Stage::ready(Setup::new(12_413)).await;
+    let client = stage.client(1, seconds(1));
+    let node = stage.node_of("orders-2").unwrap();
+    let cordon_all = |is_cordoned| {
+        let nodes = ["orders-0", "orders-1"].map(|pod| stage.node_of(pod).unwrap());
+        nodes.iter().chain([&node]).for_each(|node| cordon(&stage, node, is_cordoned));
+    };
+    cordon_all(true);
+    stage.plane.api.remove("drain", "pods", "shop", "orders-2", None);
+    stage.pass(seconds(40)).await;
+    stage.change(|spec| spec["synchronous"]["replicas"] = 2.into());
+    stage.until("two replicas", seconds(240), Stage::is_ready).await;
+    cordon_all(false);
+    stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
+    stage.until("three", seconds(240), |it| it.group()["status"]["synced"] == "2/2").await;
+    stage.ends_well(seconds(120), vec![client]).await;
 }

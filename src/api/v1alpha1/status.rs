@@ -248,7 +248,8 @@ pub struct Effective {
     pub admin_secret: String,
     /// Secret with the server certificate.
     pub tls_secret: String,
-    /// Memory limit of SQL Server (`MSSQL_MEMORY_LIMIT_MB`) in MiB, by mode.
+    /// Memory limit of SQL Server (`MSSQL_MEMORY_LIMIT_MB`) in MiB, by mode, for new pods. A running
+    /// pod keeps the limit with which it was created.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub memory_limit_mib: BTreeMap<String, i64>,
     /// What deleting the `AvailabilityGroup` would do to its volumes, as their claims show: Delete,

@@ -1,7 +1,7 @@
 //! Remedies are run, not read. A group gets one fault or two, and a tired person does what the
 //! screen says, until it is well (docs/design/product.md, "The diagnosis").
 
-mod faults;
+pub mod faults;
 mod pages;
 mod person;
 mod screens;

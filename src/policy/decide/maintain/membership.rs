@@ -100,12 +100,9 @@ pub fn steps(view: &View<'_>, record: &mut Election) -> Vec<Step> {
     for (name, mode) in &view.observation.group.replicas {
         let may_join = fit
             && !held_log::keeps_out(view, name, *mode)
+            && !keeps_commits(view, name)
             && (!has_upgrade || held_log::was_given_up(view, name));
         if may_join && !own.members.contains_key(name) && setup::ready(view.observation, name) {
-            // Its way back into the group would discard the commits that only it has.
-            if view.member(name).is_some() && !rejoin::may_lose(view, name) {
-                continue;
-            }
             if let Some(leave) = rejoin::forget_membership(view, name) {
                 steps.push(leave);
                 continue;
@@ -150,6 +147,11 @@ pub fn difference(view: &View<'_>) -> Option<String> {
         _ if held_log::keeps_out(view, name, view.mode_of(name)) => {
             format!("{name} joins once a log backup has freed the primary's log")
         }
+        _ if keeps_commits(view, name) => format!(
+            "{name} is not added, because it may have commits that the primary lacks; to give them \
+             up, run `kubectl quorate rebuild {} {name} -n {}`",
+            view.observation.group.name, view.observation.group.namespace
+        ),
         None => format!("{name} has yet to join"),
         Some(trouble) => format!("{name} has yet to join ({trouble})"),
     });
@@ -216,6 +218,11 @@ pub fn unreadable(view: &View<'_>) -> Option<Message> {
             "set spec.secondaryConnections to No, or move the database to a new group",
         )
     })
+}
+
+/// Whether a replica's way back into the group would discard commits that only it has.
+fn keeps_commits(view: &View<'_>, name: &ReplicaName) -> bool {
+    view.member(name).is_some() && !rejoin::may_lose(view, name)
 }
 
 /// Records which voters are being added or removed, and forgets those that have been removed.

@@ -306,9 +306,11 @@ fn may_disconnect_primary(view: &View<'_>, rejoining: &ReplicaName) -> bool {
 }
 
 /// Whether the operator may discard what only this replica has. After a forced failover it may do
-/// so only if the user allowed it.
+/// so only if the user allowed it. A replica that it has removed was known to have nothing of its own.
 pub fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
-    !super::suspended::is_left_behind(view, name) || view.record.may_discard()
+    !super::suspended::is_left_behind(view, name)
+        || view.record.may_discard()
+        || super::removed::as_removed(view, name).is_some()
 }
 
 /// Removes a member from the group because it cannot connect as it is. The member

@@ -146,7 +146,7 @@ fn claim_of<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a String> {
 }
 
 /// What a replica had when the operator removed it, if it still has that claim.
-fn as_removed<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a RemovedReplica> {
+pub fn as_removed<'a>(view: &View<'a>, name: &ReplicaName) -> Option<&'a RemovedReplica> {
     view.record.removed.get(name).filter(|removed| claim_of(view, name) == Some(&removed.claim))
 }
 
