@@ -389,9 +389,9 @@ spec:
       message: spec.configuration keys must have the form section.key, as in 'sqlagent.enabled'
     - expression: >-
         variables.keys.all(keys, keys.all(key,
-        !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|memory[.]memorylimitmb|network[.](tcpport|tlscert|tlskey|ipaddress))$')))
+        !key.matches('^(?i)(hadr[.].*|eula[.].*|filelocation[.].*|network[.](tcpport|tlscert|tlskey|ipaddress))$')))
       message: >-
-        spec.configuration must not set hadr.*, eula.*, filelocation.*, memory.memorylimitmb, network.tcpport, network.ipaddress,
+        spec.configuration must not set hadr.*, eula.*, filelocation.*, network.tcpport, network.ipaddress,
         network.tlscert or network.tlskey: the operator manages them; remove the key
     - expression: >-
         !has(object.spec.edition) || !object.spec.edition.matches('(?i)standard') || !has(dyn(object.spec).secondaryConnections)

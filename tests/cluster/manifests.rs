@@ -288,7 +288,7 @@ fn settings_are_taken_as_people_write_them_unless_they_are_quorates() {
     for settings in [json!({ "hadr.hadrenabled": "1" }), json!({ "Network": { "TcpPort": 1 } })] {
         is_refused(&with("configuration", settings), "the operator manages them");
     }
-    let settings = json!({ "sqlagent": { "enabled": true }, "network.tlsprotocols": 1.2 });
+    let settings = json!({ "sqlagent": { "enabled": true }, "network.tlsprotocols": 1.2, "memory.memorylimitmb": 2048 });
     ask(&with("configuration", settings.clone())).unwrap();
     let stored =
         kubectl(&["get", "ag", "orders", "-n", NAMESPACE, "-o=jsonpath={.spec.configuration}"]);

@@ -132,9 +132,11 @@ async fn restarted_forwarder_shows_lsn(instances: &Instances) -> Found {
     // SHUTDOWN also ends this connection, so an error is expected.
     let _ = instances.person(2, "SHUTDOWN WITH NOWAIT;").await;
     sleep(Duration::from_secs(1)).await;
+    // It is the only replica of its group, which FAILOVER may not promote.
     let promote = format!(
         "EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes'; \
-         ALTER AVAILABILITY GROUP [{STAGE}] FAILOVER;"
+         BEGIN TRY ALTER AVAILABILITY GROUP [{STAGE}] FAILOVER; END TRY \
+         BEGIN CATCH ALTER AVAILABILITY GROUP [{STAGE}] FORCE_FAILOVER_ALLOW_DATA_LOSS; END CATCH;"
     );
     insist(instances, 2, &promote).await?;
     sleep(Duration::from_secs(30)).await;

@@ -16,7 +16,8 @@ async fn writes_do_not_wait_for_a_secondary_whose_pod_is_deleted() {
     stage.pass(seconds(5)).await;
     stage.ledger.take_gap();
     stage.plane.api.remove("drain", "pods", "shop", "orders-2", None);
-    stage.until("it is away", seconds(60), |stage| !stage.is_ready()).await;
+    let says_why = |stage: &Stage| stage.message("Ready").contains("for the restart of its pod");
+    stage.until("it is suspended", seconds(10), says_why).await;
     stage.until("it is back", seconds(180), Stage::is_ready).await;
     let gap = stage.ledger.take_gap();
     stage.check(gap < seconds(2), &format!("writes stopped for {gap:?}"));

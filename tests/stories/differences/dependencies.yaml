@@ -1,11 +1,11 @@
 # What Quorate needs of SQL Server. The table in docs/reference/engine.md is generated from this list.
-- needs: show the sequence number of each replica
+- needs: show `sequence_number` in `sys.availability_groups`
   otherwise: No election ends, and no group serves.
   question: Do all copies of the configuration show the same sequence number at rest
   cases:
     sys.availability_groups.sequence_number is NULL: {stops: Failovers, says: "1 of 3 voters joined"}
-- needs: show each replica's role and connection
-  otherwise: No election ends while they are hidden, and a primary is replaced.
+- needs: show `role` and `connected_state` of each replica
+  otherwise: No group serves if they are always hidden. A primary that hides them for a while is replaced.
   question: Does every replica show its role
   cases:
     sys.dm_hadr_availability_replica_states.role is NULL: {stops: Failovers, says: "refused to promote"}
@@ -26,7 +26,7 @@
     sys.availability_replicas.endpoint_url is NULL: {stops: ChangeOfRegion, says: "shows no effect"}
     MODIFY of a distributed AG is slow: {stops: ChangeOfRegion, says: "waiting for synchronous commit"}
     MODIFY REPLICA is slow: {stops: Rebuild, says: "shows no effect"}
-- needs: show whether a copy is synchronized or suspended
+- needs: show `synchronization_state` and `is_suspended` of each database
   otherwise: The group is not Ready, and updates and upgrades wait.
   question: Does every copy show whether
   cases:
@@ -61,7 +61,7 @@
   question: Does a secondary follow a new primary after SET
   cases:
     SET (ROLE = SECONDARY) is slow: {stops: Failovers}
-- needs: show a running seeding on its receiver
+- needs: show a running seeding in `sys.dm_hadr_automatic_seeding` of its receiver
   otherwise: After an interrupted seeding, a person has to drop the partial copy.
   question: Does a seeding whose receiver restarts
   cases:

@@ -16,7 +16,14 @@ use crate::{
     },
     model::{Mode, ReplicaName, pause::PauseDelay},
 };
-use std::ops::ControlFlow::{self, Break, Continue};
+use std::{
+    ops::ControlFlow::{self, Break, Continue},
+    time::Duration,
+};
+
+/// How long the answer to a request waits until the new primary takes writes. A recovery may take
+/// hours, and the answer does not wait for that.
+const WRITES_RETURN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Handles a `Failover` object, or a primary that has to go. It breaks with the plan that opens an
 /// election. Otherwise the reconcile continues, with the answer to a request that needs no
@@ -149,7 +156,9 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     let cause = &record.cause;
     if cause.request.as_ref() == Some(&request.uid) {
         // Whoever waits for the answer connects right after it.
-        if !routing::is_routed(view) && !routing::is_refused(view) {
+        let is_opening =
+            view.observation.election_age < WRITES_RETURN_TIMEOUT && !takes_writes(view);
+        if is_opening || !routing::is_routed(view) && !routing::is_refused(view) {
             return Continue(None);
         }
         let from = cause.from.as_ref().map_or("none", ReplicaName::as_str);
@@ -199,6 +208,12 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     }
     let why = format!("requested by Failover {}", request.name);
     Break(hand_over(view, Some(request), target_of(view, request), &why))
+}
+
+fn takes_writes(view: &View<'_>) -> bool {
+    let synchronized = view.synchronized_secondaries().count();
+    databases::offline(view).next().is_none()
+        && view.primary().is_some_and(|own| synchronized >= own.commit_quorum as usize)
 }
 
 /// The replica that a planned request has to lead to. An election chooses by the log alone, so it

@@ -275,6 +275,9 @@ pub fn in_words(view: &View<'_>, name: &ReplicaName) -> String {
     if let Some(names) = list(by_server(view, name)) {
         return format!(": SQL Server has suspended {names} there after an error");
     }
+    if is_own(view, name) {
+        return ": Quorate has suspended its copies for the restart of its pod, and resumes them afterwards".into();
+    }
     list(copies_where(view, name, |copy| {
         copy.is_suspended_by_person() || copy.suspended_for_unknown_reason
     }))

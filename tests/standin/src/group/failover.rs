@@ -65,9 +65,8 @@ pub async fn failover(
             ),
         ));
     }
-    let is_alone = group.state().copy.config.replicas.len() == 1;
     let switches = shared.faults.get();
-    if switches.refuses_failover || is_alone && !force && !switches.lone_replica_fails_over {
+    if switches.refuses_failover {
         return Err(refused(&group.name));
     }
     let open = shared.identity.endpoint().is_some_and(|endpoint| endpoint.started);
@@ -77,6 +76,9 @@ pub async fn failover(
     let mut accepted = {
         let mut state = group.state();
         check(group, &state, force)?;
+        if state.copy.config.replicas.len() == 1 && !force && !switches.lone_replica_fails_over {
+            return Err(refused(&group.name));
+        }
         (state.pending_failover, state.asked) = (true, None);
         state.intent += 1;
         Accepted { intent: state.intent, force, number: next_number(&state) }

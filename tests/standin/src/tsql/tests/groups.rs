@@ -201,7 +201,7 @@ async fn a_failover_is_guarded_by_epoch_role_number_and_clock() {
         WHERE g.name = N'ag1' AND rs.role <> 1 AND g.sequence_number = {number}) BEGIN THROW 50003, N'changed', 1; END;
     IF NOT EXISTS (SELECT 1 FROM sys.dm_os_sys_info AS i WHERE i.ms_ticks <= {deadline}) BEGIN THROW 50005, N'late', 1; END;
     EXEC sp_set_session_context @key = N'external_cluster', @value = N'yes';
-    ALTER AVAILABILITY GROUP [ag1] FAILOVER;
+    ALTER AVAILABILITY GROUP [ag1] FORCE_FAILOVER_ALLOW_DATA_LOSS;
 END TRY BEGIN CATCH THROW; END CATCH;"
         )
     };
