@@ -492,7 +492,16 @@ fn is_evident(
         })
         .collect();
     let highest = counted.iter().map(|(_, _, group)| group.number).max();
-    if (counted.len() as u32) < view.need() {
+    // The last primary needs no other answer if every other voter says that it has no copy.
+    let has_nothing = |name| {
+        view.facts(name).is_some_and(|facts| {
+            facts.group.is_none() && facts.databases.values().all(|database| !database.in_group)
+        })
+    };
+    let is_only_copy = *candidate == last.primary
+        && view.record.primary() == candidate
+        && view.record.voters.iter().filter(|name| *name != candidate).all(has_nothing);
+    if (counted.len() as u32) < view.need() && !is_only_copy {
         return Err(format!("{} of {} counted", counted.len(), view.need()));
     }
     if highest != Some(number)

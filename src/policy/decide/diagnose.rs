@@ -130,7 +130,7 @@ impl<'a> View<'a> {
     /// answer that they are no members. They can join only a primary, so they would never vote.
     fn only_copy(&self, voters: &BTreeSet<ReplicaName>) -> Option<&'a ReplicaName> {
         let primary = &self.record.last().primary;
-        let has_nothing = |name| self.facts(name).is_some_and(|facts| facts.group.is_none());
+        let has_nothing = |name| self.facts(name).is_some_and(Facts::is_in_no_group);
         let is_alone = self.record.primary() == primary
             && !self.record.bootstrapping
             && !self.primary_serves()

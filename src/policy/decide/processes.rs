@@ -79,10 +79,8 @@ impl<'a> View<'a> {
     /// Whether a replica shows its role, or is in no group. A row that is missing in a view proves
     /// neither.
     pub fn knows_role_of(&self, name: &ReplicaName) -> bool {
-        self.facts(name).is_some_and(|facts| match &facts.group {
-            Some(group) => !group.hides_role,
-            None => facts.databases.values().all(|database| !database.in_group),
-        })
+        self.member(name).is_some_and(|group| !group.hides_role)
+            || self.facts(name).is_some_and(Facts::is_in_no_group)
     }
 
     /// Whether something answers under this name that is not primary, and is not becoming it.

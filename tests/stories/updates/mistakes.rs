@@ -32,11 +32,11 @@ async fn settled(seed: u64) -> Stage {
 }
 
 async fn first_pod_ends(stage: &Stage) {
-    stage
-        .until("the first pod ends", seconds(60), |stage| {
-            stage.message("Ready").contains("restarts with the new")
-        })
-        .await;
+    let ends = |stage: &Stage| {
+        let pods = stage.of_group("pods", "orders");
+        pods.iter().any(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
+    };
+    stage.until("the first pod ends", seconds(60), ends).await;
 }
 
 #[tokio::test(start_paused = true)]

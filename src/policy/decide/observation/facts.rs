@@ -302,6 +302,11 @@ pub struct DatabaseUser {
 }
 
 impl Facts {
+    /// A row that is missing in `sys.availability_groups` does not prove that by itself.
+    pub fn is_in_no_group(&self) -> bool {
+        self.group.is_none() && self.databases.values().all(|database| !database.in_group)
+    }
+
     pub fn has_stored(&self, record: &Election) -> bool {
         self.stored.settled.as_ref().is_some_and(|stored| stored.is_same_as(record))
     }
