@@ -87,8 +87,7 @@ impl Session {
             return Box::pin(self.agent_procedure(&lower, procedure, &parameters, out)).await;
         }
         match lower.as_str() {
-            "sp_executesql" => self.execute_sql(parameters, out).await,
-
+            "sp_executesql" => self.execute_sql(name.database.as_deref(), parameters, out).await,
             "sp_cdc_enable_db" => Ok(self.enable_cdc().await.map(|()| (0, Outputs::new()))?),
             "sp_reset_connection" | "xp_logevent" => Ok((0, Outputs::new())),
             // Nothing is configured in a registry, so the variable for the value does not change.
@@ -182,8 +181,10 @@ impl Session {
         result.map(|flow| (flow, own))
     }
 
+    /// `EXEC shop.sys.sp_executesql` runs its text in that database.
     async fn execute_sql(
         &mut self,
+        database: Option<&str>,
         parameters: Vec<Parameter>,
         out: Out<'_>,
     ) -> Result<(i32, Outputs), Raised> {
@@ -194,6 +195,10 @@ impl Session {
             None => vec![],
         };
         let rest: Vec<Parameter> = rest.collect();
+        let text = match database {
+            Some(name) => format!("USE [{}]; {text}", name.replace(']', "]]")),
+            None => text,
+        };
         self.run_with("sp_executesql", &text, &declared, &rest, out).await
     }
 

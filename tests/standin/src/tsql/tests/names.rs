@@ -7,6 +7,7 @@ async fn a_statement_waits_or_is_refused_but_never_misses_a_table_that_exists() 
     let server = start(&Disk::memory(), "16.0.1.1").await;
     let other = &mut login(&server, "sa", "").await.unwrap();
     run(other, "CREATE DATABASE shop; CREATE TABLE shop.dbo.t (id int);").await.fine();
+    run(other, "CREATE DATABASE copy; CREATE TABLE copy.dbo.kept (id int);").await.fine();
     let old = &mut login(&server, "sa", "").await.unwrap();
     let statements = [
         "SELECT COUNT(*) FROM shop.dbo.t",
@@ -17,6 +18,19 @@ async fn a_statement_waits_or_is_refused_but_never_misses_a_table_that_exists() 
         "DELETE l FROM shop.dbo.later AS l WHERE l.id = 3",
         "SELECT id INTO #ids FROM shop.dbo.later; DROP TABLE #ids",
         "DECLARE @n int = (SELECT COUNT(*) FROM shop.dbo.later)",
+        "SELECT id INTO #ids FROM shop.dbo.t; DELETE FROM shop.dbo.later WHERE id IN (SELECT id FROM #ids); DROP TABLE #ids",
+        "CREATE TABLE #ids (id int); UPDATE #ids SET id = (SELECT MAX(id) FROM shop.dbo.t); DROP TABLE #ids",
+        "DECLARE @ids TABLE (id int); INSERT INTO @ids SELECT id FROM shop.dbo.t; SELECT * FROM @ids",
+        "INSERT INTO copy.dbo.kept SELECT id FROM shop.dbo.t",
+        "INSERT INTO copy.dbo.kept SELECT id FROM shop.dbo.t WHERE id NOT IN (SELECT id FROM copy.dbo.kept)",
+        "DELETE FROM copy.dbo.kept WHERE id IN (SELECT id FROM shop.dbo.t)",
+        "UPDATE copy.dbo.kept SET id = (SELECT MAX(id) FROM shop.dbo.t)",
+        "UPDATE k SET id = t.id FROM copy.dbo.kept AS k JOIN shop.dbo.t AS t ON t.id = k.id",
+        "SELECT @@SERVERNAME, DB_NAME(), (SELECT COUNT(*) FROM sys.databases), COUNT(*) FROM shop.dbo.t",
+        "IF EXISTS (SELECT 1 FROM shop.dbo.t) PRINT 'some'",
+        "EXEC (N'USE shop; SELECT COUNT(*) FROM [dbo].[t]')",
+        "EXEC shop.sys.sp_executesql N'SELECT COUNT(*) FROM dbo.t'",
+        "WITH c AS (SELECT id FROM shop.dbo.t) SELECT COUNT(*) FROM c",
         "USE shop; SELECT COUNT(*) FROM later WITH (NOLOCK); USE master",
     ];
     run(old, statements[0]).await.fine();
