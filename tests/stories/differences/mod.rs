@@ -9,7 +9,7 @@ mod trial;
 
 use crate::{
     stage::{budget, in_a_world_of_its_own},
-    world::is_long,
+    world::{budget::spent, is_long},
 };
 use dependencies::Case;
 use journeys::Journey;
@@ -23,6 +23,8 @@ use trial::{Difference, Ending, Trial};
 
 /// By how much writes may pause longer than on the usual engine.
 const PAUSE_MARGIN: Duration = Duration::from_secs(5);
+/// A journey that sends more has a wait that probes too often.
+const MAX_STATEMENTS: u64 = 600_000;
 /// How many distortions, and how many switches, are played at once.
 const BUNDLE: (usize, usize) = (11, 8);
 /// These switches break an instance or its data on purpose. They describe no other engine.
@@ -43,7 +45,7 @@ struct Plain {
 
 /// Errors: what was lost, or which rule was broken.
 fn play(journey: Journey, differences: &[Difference]) -> Result<Ending, String> {
-    budget(u64::MAX);
+    budget(spent() + MAX_STATEMENTS);
     let story = || in_a_world_of_its_own(journey.play(&Trial::new(differences)));
     panic::catch_unwind(AssertUnwindSafe(story)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().map_or("", String::as_str);
@@ -109,6 +111,7 @@ impl Plain {
             println!("FAULT {}", own.replace('\n', " | "));
             return vec![own];
         }
+        println!("HALVED {}", own.replace('\n', " | "));
         let halves = bundle.chunks(bundle.len().div_ceil(2));
         let faults: Vec<_> = halves.flat_map(|half| self.faults(half)).collect();
         if faults.is_empty() && fault.starts_with("BROKEN") { vec![own] } else { faults }

@@ -176,7 +176,7 @@ impl RehearsalRun<'_> {
             return self
                 .wait(format!("closing {lent} to clients for the rehearsal"))
                 .wave([claim])
-                .recheck(NEW_STEP_POLL_INTERVAL);
+                .recheck(quick_pause(view.observation));
         }
         if let Some(why) = stage_fence::lacks(view, StageState::Closed) {
             return self.wait(why).recheck(quick_pause(view.observation));

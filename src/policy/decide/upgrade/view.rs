@@ -5,7 +5,7 @@ use super::{
     UpgradeStep, observation::Participant, rehearsal::Rehearsal,
 };
 use crate::{
-    decide::distributed,
+    decide::{distributed, timing::STEADY_POLL_INTERVAL},
     model::{
         ActiveUpgrade, DatabaseName, Fence, FenceState, GroupName, LoginName, Message, ReplicaName,
         Slot, backup,
@@ -235,11 +235,12 @@ pub fn write_mark(
     sql(group, name, LinkStep::WriteMark { database: database.clone(), mark, value: value.into() })
 }
 
-/// The pause between two reconciles that production's writers wait for.
+/// The pause between two reconciles that production's writers wait for, or that a rehearsal times.
+/// Each one probes every instance, so a long wait is looked at less often, and grows by 1 % at most.
 pub fn quick_pause(observation: &UpgradeObservation) -> Duration {
     if observation.lasting < NEW_STEP_PERIOD {
         NEW_STEP_POLL_INTERVAL
     } else {
-        READ_ONLY_POLL_INTERVAL
+        (observation.lasting / 100).clamp(READ_ONLY_POLL_INTERVAL, STEADY_POLL_INTERVAL)
     }
 }

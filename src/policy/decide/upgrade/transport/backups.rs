@@ -17,7 +17,7 @@ use crate::{
             record::Barrier,
             rehearsal::{Rehearsal, RestoredTail},
             twins,
-            view::{NEW_STEP_POLL_INTERVAL, READ_ONLY_POLL_INTERVAL, UpgradeView},
+            view::{READ_ONLY_POLL_INTERVAL, UpgradeView, quick_pause},
         },
     },
     model::{DatabaseName, Lsn, Message, ReplicaName, transfer::TransferMode},
@@ -217,8 +217,11 @@ impl Transport for RestoredBackups {
                 Some(Opening::Goes(message, steps)) => {
                     // The time of this counts for the prediction.
                     let is_whole = view.stage.silent().is_empty();
-                    let pause =
-                        if is_whole { NEW_STEP_POLL_INTERVAL } else { READ_ONLY_POLL_INTERVAL };
+                    let pause = if is_whole {
+                        quick_pause(view.observation)
+                    } else {
+                        READ_ONLY_POLL_INTERVAL
+                    };
                     Err(NotPassed::Waits(waits(&message).wave(steps).recheck(pause)))
                 }
             };
