@@ -52,7 +52,7 @@ pub mod guard {
     /// The link is not defined on the instance.
     pub const NO_LINK: i32 = 50_006;
     /// A name is taken: by a group with other members, or by a login with another SID.
-    pub const TAKEN: i32 = 50_007;
+    pub const TAKEN: i32 = crate::decide::step::NAME_TAKEN;
     /// The database is not in the group, or is not writable on the instance.
     pub const NOT_WRITABLE: i32 = 50_008;
     /// The database does not carry the mark of this stage.

@@ -284,3 +284,27 @@ async fn a_replica_that_joins_again_after_its_log_was_truncated_is_copied_again(
     stage.ends_well(seconds(180), vec![client]).await;
     assert_eq!(stage.primary(), "orders-0");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_a_person_restored_in_place_of_a_partial_one_is_not_dropped() {
+    let stage = Stage::ready(Setup::new(12_420)).await;
+    let person = |pod| stage.connection("person", &direct(pod)).in_master().patient();
+    let backup = "BACKUP DATABASE [orders] TO DISK = N'orders.bak' WITH COPY_ONLY";
+    person("orders-0").run(backup).await.unwrap();
+    stage.host.faults().set(|it| it.seeding_takes = seconds(60));
+    stage.loses_its_volume("orders-2");
+    let is_recorded = |it: &Stage| it.election()["partialCopies"]["orders-2"].is_object();
+    stage.until("the seeding is recorded", seconds(180), is_recorded).await;
+    stage.crash("operator").await;
+    stage.kill("orders-2");
+    stage.pass(seconds(40)).await;
+    let disk = |pod| stage.host.disk_of(&format!("data-{pod}"));
+    let file = disk("orders-0").read("orders.bak").unwrap().unwrap();
+    disk("orders-2").write("orders.bak", &file).unwrap();
+    let restore = "RESTORE DATABASE [orders] FROM DISK = N'orders.bak' WITH NORECOVERY, REPLACE";
+    person("orders-2").run(restore).await.unwrap();
+    stage.start("operator");
+    let is_named =
+        |it: &Stage| it.message("Ready").contains("not in the group: orders on orders-2");
+    stage.until("the copy is left to the person", seconds(180), is_named).await;
+}

@@ -143,7 +143,9 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::JoinOldCopy { database, id, .. } => {
             one(old_copy::join(&context.group.name, database, id))
         }
-        Step::DropOldCopy { proof, id, .. } => one(old_copy::drop(&proof.copy.database, id)),
+        Step::DropOldCopy { proof, id, is_partial, .. } => {
+            one(old_copy::drop(&proof.copy.database, id, *is_partial))
+        }
         Step::AddDatabase { database, .. } => Ok(database::add(database, context)),
         Step::Cutover { database, epoch, step, .. } => Ok(restored::batches(
             &context.group.name,

@@ -35,8 +35,19 @@ pub(super) fn join(group: &GroupName, database: &DatabaseName, id: &str) -> Batc
     locked(RunAs::Admin, &[only_old(database, id), join]).within(30)
 }
 
-pub(super) fn drop(database: &DatabaseName, id: &str) -> Batch {
-    drop_after(vec![only_old(database, id)], database)
+/// A RESTORE that ends leaves a row in `restorehistory` (SQL Server docs). The row may have the time
+/// at which it began, which is before that of the database.
+fn only_partial(database: &DatabaseName) -> String {
+    let was_not_restored = "NOT EXISTS (SELECT 1 FROM msdb.dbo.restorehistory AS h WHERE \
+        h.destination_database_name = d.name AND h.restore_date >= DATEADD(minute, -1, d.create_date))";
+    let message = format!("somebody has restored a backup into database {database}");
+    refuse_unless(&is(database, was_not_restored), guard::TAKEN, &message)
+}
+
+pub(super) fn drop(database: &DatabaseName, id: &str, is_partial: bool) -> Batch {
+    let mut guards = vec![only_old(database, id)];
+    guards.extend(is_partial.then(|| only_partial(database)));
+    drop_after(guards, database)
 }
 
 #[cfg(test)]
@@ -46,8 +57,10 @@ mod tests {
     #[test]
     fn an_old_copy_joins_or_goes_only_while_the_group_has_the_new_database() {
         let database = DatabaseName::new("ord]e'rs").unwrap();
-        let batches =
-            [join(&GroupName::new("orders").unwrap(), &database, "id"), drop(&database, "id")];
+        let batches = [
+            join(&GroupName::new("orders").unwrap(), &database, "id"),
+            drop(&database, "id", true),
+        ];
         insta::assert_snapshot!(batches.map(|batch| batch.text).join("\nGO\n"));
     }
 }

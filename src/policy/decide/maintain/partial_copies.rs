@@ -9,8 +9,10 @@ use crate::{
     decide::{
         Election, Step,
         diagnose::View,
+        observation::Work,
         part::PartPlan,
         proof::{Successor, superseded},
+        step::NAME_TAKEN,
         timing::INCOMPLETE_COPY_TIMEOUT,
     },
     model::{DatabaseName, ReplicaName, election::PartialCopy, position::Position},
@@ -57,8 +59,8 @@ fn remember(view: &View<'_>, record: &mut Election) {
                     let tries = partial.tries.saturating_add((!partial.is_there).into());
                     *partial = PartialCopy { tries, is_there: true, generation };
                 }
-                Some(_) => {}
-                None => partial.is_there = false,
+                Some(_) if !was_restored(view, name, database) => {}
+                Some(_) | None => partial.is_there = false,
             }
         }
     }
@@ -67,6 +69,12 @@ fn remember(view: &View<'_>, record: &mut Election) {
         copies.retain(|database, partial| partial.tries > 0 && is_listed(database));
         own.members.contains_key(name) && !copies.is_empty()
     });
+}
+
+/// Whether the drop has found that a person has restored a backup in place of the partial copy.
+fn was_restored(view: &View<'_>, name: &ReplicaName, database: &DatabaseName) -> bool {
+    let failure = view.observation.failure(name.as_str(), Work::DropOldCopy(database.clone()));
+    failure.is_some_and(|failure| failure.number == Some(NAME_TAKEN))
 }
 
 /// A complete copy joins within moments, so only one that stays outside is dropped.
@@ -83,7 +91,7 @@ fn drops(view: &View<'_>, name: &ReplicaName) -> Vec<Step> {
         let position = Position { database: database.clone(), fork: None, lsn: None };
         let why = Successor::Vouched("an interrupted seeding has left it, and it is seeded again");
         let proof = superseded(position, view.record.primary().as_str(), why).ok()?;
-        Some(Step::DropOldCopy { replica: name.clone(), proof, id: id.clone()? })
+        Some(Step::DropOldCopy { replica: name.clone(), proof, id: id.clone()?, is_partial: true })
     };
     let databases =
         view.primary().filter(|_| has_stayed).into_iter().flat_map(|own| &own.databases);

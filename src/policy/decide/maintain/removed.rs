@@ -201,6 +201,7 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
                 replica: replica.clone(),
                 proof,
                 id: id.clone(),
+                is_partial: false,
             }));
         }
     }

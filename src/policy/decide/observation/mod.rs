@@ -261,6 +261,7 @@ pub enum Work {
     Route,
     StopEndpoint,
     JoinOldCopy(DatabaseName),
+    DropOldCopy(DatabaseName),
     /// Adding a restored database to the group, or joining a copy of it.
     JoinRestored(DatabaseName),
     StartJob(JobKind),

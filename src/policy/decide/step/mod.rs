@@ -27,6 +27,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use twin::TwinStep;
 
+/// The error of a batch that finds somebody else's object under the name that it needs.
+pub const NAME_TAKEN: i32 = 50_007;
+
 /// One change in SQL Server or in Kubernetes.
 ///
 /// A step for SQL Server runs on `primary` if it has that field, and otherwise on `replica`. The
@@ -176,8 +179,9 @@ pub enum Step {
     /// again. Refused unless the group has the database with this id, and the copy is RESTORING
     /// outside of it.
     JoinOldCopy { replica: ReplicaName, database: DatabaseName, id: String },
-    /// `DROP DATABASE` for such a copy, under the same conditions.
-    DropOldCopy { replica: ReplicaName, proof: Proof, id: String },
+    /// `DROP DATABASE` for such a copy, under the same conditions. A copy that is believed to be
+    /// partial is refused with [`NAME_TAKEN`] if somebody has restored a backup into it.
+    DropOldCopy { replica: ReplicaName, proof: Proof, id: String, is_partial: bool },
     /// A step that turns a restored copy into a database of a new group.
     Cutover { replica: ReplicaName, database: DatabaseName, epoch: u64, step: RestoredStep },
     /// `DROP DATABASE` for what `kubectl quorate import` has left, unless it is still connected.

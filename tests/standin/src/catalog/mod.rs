@@ -79,6 +79,9 @@ pub struct Data {
     /// were copied by automatic seeding are missing here.
     #[serde(default)]
     pub owners: BTreeMap<String, Vec<u8>>,
+    /// The database and the time of each RESTORE that has read a backup.
+    #[serde(default)]
+    pub restores: Vec<(String, i64)>,
     /// SID of the login that last ran GRANT CREATE ANY DATABASE. It owns the copies that are seeded
     /// (SQL Server docs, "Configure a distributed availability group"). `None`: `sa`.
     #[serde(default)]
@@ -170,6 +173,13 @@ impl Catalog {
             let sid =
                 data.login(owner).ok_or_else(|| cannot("find", "principal", owner))?.sid.clone();
             data.owners.insert(name.to_lowercase(), sid);
+            Ok(())
+        })
+    }
+
+    pub fn record_restore(&self, name: &str, now: i64) -> SqlResult<()> {
+        self.change(|data| {
+            data.restores.push((name.into(), now));
             Ok(())
         })
     }

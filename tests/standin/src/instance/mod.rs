@@ -100,6 +100,9 @@ pub const SYSTEM: [&str; 4] = ["master", "tempdb", "model", "msdb"];
 pub struct DatabaseEntry {
     /// `database_id`
     pub id: i32,
+    /// `create_date`, which a RESTORE over an existing database keeps. `None`: a system database.
+    #[serde(default)]
+    pub created: Option<i64>,
     /// The recovery model is FULL. Otherwise it is SIMPLE.
     pub full: bool,
     pub chain: Chain,
@@ -125,6 +128,7 @@ impl DatabaseEntry {
         let paths = vec![format!("{DATA}{name}.mdf"), format!("{DATA}{name}_log.ldf")];
         Self {
             id,
+            created: None,
             full,
             chain: Chain::new(name),
             paths,

@@ -175,6 +175,7 @@ impl Restore {
         let full = header.full_recovery;
         let entry = |id| DatabaseEntry {
             id,
+            created: None,
             full,
             chain,
             paths,
@@ -188,7 +189,9 @@ impl Restore {
         if has == 0 {
             return self.shared.create_as(&self.name, entry).map(drop).map_err(disk_error);
         }
-        self.shared.change_entry(&self.name, |old| *old = entry(old.id))
+        self.shared.change_entry(&self.name, |old| {
+            *old = DatabaseEntry { created: old.created, ..entry(old.id) }
+        })
     }
 
     fn check_room(&self, volume: Volume, folder: &str, needs: u64) -> SqlResult<()> {

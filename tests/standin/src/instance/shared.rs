@@ -123,7 +123,8 @@ impl Shared {
     ) -> io::Result<Arc<Database>> {
         let database = Database::open(&self.config.disk, name, true, self.clock.clone())?;
         let id = self.entries().values().map(|entry| entry.id).max().unwrap_or(4) + 1;
-        self.entries().insert(name.into(), entry(id));
+        self.entries()
+            .insert(name.into(), DatabaseEntry { created: Some(self.clock.now()), ..entry(id) });
         self.databases().insert(name.into(), database.clone());
         self.save_entries()?;
         Ok(database)

@@ -79,7 +79,6 @@ pub(super) const VIEWS: &[View] = &[
         permission: None,
         rows: from_history,
     },
-    // Restores are not recorded, so these three stay empty.
     View {
         key: "dbo.restorehistory",
         columns: "restore_history_id int, restore_date datetime, destination_database_name \
@@ -87,7 +86,7 @@ pub(super) const VIEWS: &[View] = &[
                   char(1), replace bit, recovery bit, restart bit, stop_at datetime, \
                   device_count tinyint, stop_at_mark_name nvarchar(128), stop_before bit",
         permission: None,
-        rows: from_history,
+        rows: restores,
     },
     View {
         key: "dbo.restorefile",
@@ -130,6 +129,16 @@ pub(super) const VIEWS: &[View] = &[
 ];
 
 /// The tables of msdb get their rows from [`history`].
+/// Each row has only its id, its time and its database.
+fn restores(state: &State, _: &str) -> Rows {
+    let row = |((name, at), id): (&(String, i64), i64)| {
+        let mut row = vec![int(id), Value::DateTime(*at), text(name)];
+        row.resize(13, Value::Null);
+        row
+    };
+    state.data.restores.iter().zip(1..).map(row).collect()
+}
+
 fn from_history(_: &State, _: &str) -> Rows {
     vec![]
 }

@@ -155,7 +155,7 @@ fn value(state: &State, name: &str, database: &DatabaseMoment, column: &str) -> 
                 state.data.owners.get(&name.to_lowercase()).or(state.data.seeds_as.as_ref());
             Value::Binary(owner.cloned().unwrap_or_else(|| vec![1]))
         }
-        "create_date" => Value::DateTime(state.data.created),
+        "create_date" => Value::DateTime(database.entry.created.unwrap_or(state.data.created)),
         "compatibility_level" => settings.compatibility_level.map_or(int(major * 10), int),
         "collation_name" => text(&state.server.instance.config().collation),
         "user_access" => int(settings.user_access),

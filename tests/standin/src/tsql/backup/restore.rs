@@ -250,6 +250,7 @@ impl Job<'_> {
             drop(set.readers);
             (size, arrived) =
                 (set.header.size, restore.apply(&set.header, content, stop)? || stop.is_none());
+            self.session.server.catalog.record_restore(name, self.session.server.now())?;
         }
         if !arrived {
             let text = "This backup set contains records that were logged before the designated \
