@@ -346,10 +346,11 @@ fn keeps_the_rules(observation: &Observation, plan: &Plan) -> Result<(), String>
                 if !elected || record.epoch != *epoch {
                     return fail("FAILOVER without a recorded election");
                 }
-                if *force
-                    && (record.cause.forced.is_none()
-                        || record.cause.target.as_ref() != Some(replica))
-                {
+                let is_named =
+                    record.cause.forced.is_some() && record.cause.target.as_ref() == Some(replica);
+                let is_alone = observation.replicas.keys().eq([replica])
+                    && observation.member(replica).is_some_and(|it| it.members.len() == 1);
+                if *force && !is_named && !is_alone {
                     return fail("FORCE without a person who named the replica");
                 }
             }

@@ -467,13 +467,23 @@ WHERE g.name = N'{group}';";
 
     /// Sends FAILOVER as the operator does.
     pub async fn failover(&self, i: u32, epoch: u64) -> Result<Result<(), Error>, String> {
+        self.promote(i, epoch, false).await
+    }
+
+    /// The same in either form.
+    pub async fn promote(
+        &self,
+        i: u32,
+        epoch: u64,
+        force: bool,
+    ) -> Result<Result<(), Error>, String> {
         let number = SequenceNumber(self.state(i).await?.number);
         self.step(Step::StoreEpoch { replica: replica(i), epoch }).await?;
         let step = Step::Failover {
             replica: replica(i),
             epoch,
             number,
-            force: false,
+            force,
             start_endpoint_without: None,
         };
         Ok(self.try_step(&step).await)

@@ -2,11 +2,10 @@
 
 use crate::{
     commits::{create_basic, replica_clause},
-    instances::{Instances, replica, said},
+    instances::{Instances, said},
     questions::{Found, Question, answer, questions, restart, yes_or_no},
 };
 use futures::FutureExt;
-use quorate::{decide::Step, model::SequenceNumber};
 
 questions! { ABOUT_ONE_REPLICA;
     "Is the only replica of a group promoted after a restart, if need be by force, and can it \
@@ -29,15 +28,7 @@ async fn lone_replica_returns(instances: &Instances) -> Found {
     let returned = async {
         let refusal = instances.failover(0, 2).await?.err();
         if refusal.is_some() {
-            let (replica, number) = (replica(0), SequenceNumber(instances.state(0).await?.number));
-            let forced = Step::Failover {
-                replica,
-                epoch: 2,
-                number,
-                force: true,
-                start_endpoint_without: None,
-            };
-            instances.step(forced).await?;
+            instances.promote(0, 2, true).await?.map_err(said)?;
         }
         instances.until(0, |state| state.role == "PRIMARY").await?;
         let add =

@@ -66,14 +66,22 @@ async fn a_primary_with_a_suspect_database_is_replaced_although_it_does_not_go_o
 
 #[tokio::test(start_paused = true)]
 async fn a_primary_with_a_system_error_hands_over_to_the_secondary_without_one() {
-    let (stage, clients) =
-        with_clients(setup(5_201).switch(|it| it.sick_primary_goes_offline = true)).await;
-    stage.component_fails("orders-0", "system");
-    stage.component_fails("orders-1", "system");
-    is_replaced(&stage, "reports a system error").await;
-    assert_eq!(stage.routed(), "orders-2");
-    stage.cure("orders-1");
-    stage.ends_well(seconds(180), clients).await;
+    let story = async |goes_offline| {
+        let setup = setup(5_201).switch(|it| it.sick_primary_goes_offline = goes_offline);
+        let (stage, clients) = with_clients(setup).await;
+        stage.component_fails("orders-0", "system");
+        stage.component_fails("orders-1", "system");
+        // A primary that does not go offline is restarted, which takes its pod's grace period.
+        stage
+            .routed_elsewhere("orders-0", REPLACED + seconds(if goes_offline { 0 } else { 30 }))
+            .await;
+        is_replaced(&stage, "reports a system error").await;
+        assert_eq!(stage.routed(), "orders-2");
+        stage.cure("orders-1");
+        stage.ends_well(seconds(180), clients).await;
+    };
+    story(false).await;
+    story(true).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use crate::{
     on_call::faults::cordon,
-    stage::{Setup, Stage, budget, seconds},
+    stage::{Setup, Stage, budget, clients::direct, seconds},
 };
 use standin::instance::volume::Volume;
 use std::time::Duration;
@@ -57,4 +57,17 @@ async fn a_replica_that_was_removed_while_its_pod_was_away_is_added_again() {
     stage.change(|spec| spec["synchronous"]["replicas"] = 3.into());
     stage.until("three", seconds(240), |it| it.group()["status"]["synced"] == "2/2").await;
     stage.ends_well(seconds(120), vec![client]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_waits_for_the_answer_of_a_failover_can_write_at_once() {
+    let stage = Stage::ready(Setup::new(12_421)).await;
+    stage.writes_rows(1).await;
+    for target in ["orders-1", "orders-2", "orders-0"] {
+        stage.until("it is ready", seconds(120), Stage::is_ready).await;
+        stage.ask(target, target);
+        stage.until("the answer", seconds(60), |it| it.answer(target) == Some(true)).await;
+        let client = stage.connection("pipeline", &direct(target));
+        client.run(&format!("CREATE TABLE dbo.[on {target}] (id int);")).await.unwrap();
+    }
 }

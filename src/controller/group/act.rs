@@ -83,6 +83,7 @@ impl Executable for Step {
                 ..
             } => Some(Work::JoinRestored(database.clone())),
             Self::JoinOldCopy { database, .. } => Some(Work::JoinOldCopy(database.clone())),
+            Self::DropOldCopy { proof, .. } => Some(Work::DropOldCopy(proof.copy.database.clone())),
             _ => None,
         }
     }

@@ -289,14 +289,12 @@ impl InFlight {
         if self.failover.is_some_and(|memo| memo.epoch != epoch) {
             return;
         }
-        let over = self.failover.is_some_and(|memo| memo.over);
-        let was_forced = self.failover.is_some_and(|memo| memo.was_forced);
         let answer = match answer {
             Ok(()) => FailoverAnswer::Accepted,
             Err(error) if error.is_transient() => return self.failover = None,
             Err(error) if error.is_doubtful() => FailoverAnswer::Unknown,
             Err(error) => error.number().map_or(FailoverAnswer::Unknown, FailoverAnswer::Refused),
         };
-        self.failover = Some(FailoverMemo { over, was_forced, ..FailoverMemo::new(epoch, answer) });
+        self.failover.get_or_insert(FailoverMemo::new(epoch, answer)).answer = answer;
     }
 }

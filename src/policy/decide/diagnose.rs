@@ -479,7 +479,7 @@ impl<'a> View<'a> {
     fn why_missing(&self, name: &ReplicaName) -> String {
         let Some(replica) = self.replica(name) else { return "no pod found".into() };
         match &replica.probe {
-            Probe::Answered(facts) if facts.group.is_none() => {
+            Probe::Answered(facts) if facts.is_in_no_group() => {
                 "reachable, but not a member: its volume is new, it is joining again, or the \
                  availability group was dropped there"
                     .into()

@@ -46,6 +46,9 @@ struct Inner {
     liars: Mutex<Option<(&'static str, Random)>>,
 }
 
+/// The line of the history that uses up a refusal of FAILOVER.
+const FORCED: &str = "is told to fail over by force";
+
 /// The state that all instances of a story share.
 #[derive(Clone)]
 pub struct Door(Arc<Inner>);
@@ -116,7 +119,9 @@ impl Door {
         };
         let was_refused = || {
             let lines = self.0.history.lines();
-            lines.iter().any(|line| line.who.ends_with(pod) && line.what.contains("Msg 41142"))
+            let mut own = lines.iter().rev().filter(|line| line.who.ends_with(pod));
+            let last = own.find(|line| line.what.contains("Msg 41142") || line.what == FORCED);
+            last.is_some_and(|line| line.what != FORCED)
         };
         group.is_some_and(|it| is_alone(&it)) && was_refused()
             || requests.iter().any(|request| {
@@ -173,6 +178,9 @@ impl Door {
         }
         if force && !self.accepted(namespace, pod) {
             self.0.history.break_rule(format!("a forced failover on {pod} that nobody asked for"));
+        }
+        if force {
+            self.0.history.note(pod, FORCED);
         }
         if !force && !sql.contains(" FAILOVER;") {
             return false;

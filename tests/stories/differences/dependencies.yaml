@@ -4,7 +4,7 @@
   question: Do all copies of the configuration show the same sequence number at rest
   cases:
     sys.availability_groups.sequence_number is NULL: {stops: Failovers, says: "1 of 3 voters joined"}
-- needs: show `role` and `connected_state` of each replica
+- needs: show the group in `sys.availability_groups`, and `role` and `connected_state` of each replica
   otherwise: No group serves if they are always hidden. A primary that hides them for a while is replaced.
   question: Does every replica show its role
   cases:
@@ -82,7 +82,7 @@
   cases:
     switch keys_are_alphanumeric is flipped: {stops: Restore, says: "Access is denied"}
 - needs: take a database or a copy out of its group when it is told to, also on a stage
-  otherwise: A rehearsal does not end. Production is not touched.
+  otherwise: "A rehearsal does not end, and production is not touched. With `transport: LogBackups`, no secondary lends its copy."
   question: Can a secondary of the following side take its copy out
   cases:
     REMOVE DATABASE is slow: {stops: UpgradeByBackups, says: "dropping the restored copy"}
@@ -110,3 +110,11 @@
   otherwise: Such a group keeps a commit quorum of 0, and its status reports the refusal.
   question: Does a group with a configuration-only replica accept
   switch: commit_quorum_beside_configuration_only
+- needs: let a copy join a new distributed AG after the old one was dropped
+  otherwise: After a long cut, a follower waits for ten minutes and then restores its copies again.
+  question: Does a copy whose distributed group was dropped
+  switch: dropped_copies_join_links
+- needs: read a later backup set of a file in S3
+  otherwise: An import of a file with several backups names the file, and stops.
+  question: Does WITH FILE reach the second backup set
+  switch: s3_reads_later_sets

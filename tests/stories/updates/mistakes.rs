@@ -35,6 +35,7 @@ async fn first_pod_ends(stage: &Stage) {
     let ends = |stage: &Stage| {
         let pods = stage.of_group("pods", "orders");
         pods.iter().any(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
+            && stage.message("Ready").contains("restarts with the new")
     };
     stage.until("the first pod ends", seconds(60), ends).await;
 }

@@ -181,7 +181,7 @@ fn note_progress(view: &View<'_>, cutover: &mut CutoverRecord) -> Vec<Step> {
                 view.facts(replica).map_or(0, |facts| facts.server.started).max(cutover.began);
             let may_hide = observation.since(started / 1_000) < HIDDEN_DATABASE_GRACE_PERIOD;
             let is_lost = view.facts(replica).is_some_and(|facts| {
-                !facts.databases.contains_key(name) && (facts.group.is_none() || !may_hide)
+                !facts.databases.contains_key(name) && (facts.is_in_no_group() || !may_hide)
             });
             let is_recovered = copy(view, replica, name)
                 .is_some_and(|copy| !copy.in_group && copy.state != "RESTORING");

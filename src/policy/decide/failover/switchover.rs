@@ -12,6 +12,7 @@ use crate::{
         observation::{EXPIRED, Request},
         pages::{self, PageDamage},
         pause::{self, OVERRIDE},
+        report,
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
     model::{Mode, ReplicaName, pause::PauseDelay},
@@ -156,8 +157,8 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     let cause = &record.cause;
     if cause.request.as_ref() == Some(&request.uid) {
         // Whoever waits for the answer connects right after it.
-        let is_opening =
-            view.observation.election_age < WRITES_RETURN_TIMEOUT && !takes_writes(view);
+        let is_opening = view.observation.election_age < WRITES_RETURN_TIMEOUT
+            && report::blocks_writes(view.observation) != Some(false);
         if is_opening || !routing::is_routed(view) && !routing::is_refused(view) {
             return Continue(None);
         }
@@ -208,12 +209,6 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     }
     let why = format!("requested by Failover {}", request.name);
     Break(hand_over(view, Some(request), target_of(view, request), &why))
-}
-
-fn takes_writes(view: &View<'_>) -> bool {
-    let synchronized = view.synchronized_secondaries().count();
-    databases::offline(view).next().is_none()
-        && view.primary().is_some_and(|own| synchronized >= own.commit_quorum as usize)
 }
 
 /// The replica that a planned request has to lead to. An election chooses by the log alone, so it

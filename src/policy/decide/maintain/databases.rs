@@ -309,7 +309,7 @@ pub fn is_in_order(view: &View<'_>, name: &ReplicaName) -> bool {
 }
 
 /// Whether a replica has a database of the primary as far as its mode allows. In a group that
-/// follows another group, no copy is ever SYNCHRONIZED, not even on its own primary.
+/// follows another group, the primary's own copy may be SYNCHRONIZING, and no other copy can be more.
 fn keeps_up(own: &GroupFacts, database: &GroupDatabase, name: &ReplicaName, mode: Mode) -> bool {
     let leads = database.local.as_deref() == Some(SYNCHRONIZED);
     let state = database.remote.get(name).map(String::as_str);

@@ -1,7 +1,9 @@
 //! Keeps the members of the group and their modes as the spec asks for them. Each change is one
 //! statement on the primary.
 
-use super::{commit_quorum, databases, held_log, housekeeping, rejoin, requirements, setup};
+use super::{
+    commit_quorum, databases, held_log, housekeeping, rejoin, removed, requirements, setup,
+};
 use crate::{
     decide::{
         Election, Step,
@@ -42,7 +44,7 @@ pub fn joins(view: &View<'_>, record: &mut Election) -> Vec<Step> {
             steps.push(seeding(view, name, true));
         }
         let seeds = changes && replica.mode.holds_data() && !member.seeded_by_hand;
-        let may_join = facts.group.is_none() && setup::ready(view.observation, name);
+        let may_join = facts.is_in_no_group() && setup::ready(view.observation, name);
         let needs_copies = may_join && !own.databases.is_empty();
         if seeds && (view.observation.is_restored_by_upgrade() || needs_copies) {
             steps.push(seeding(view, name, false));
@@ -220,9 +222,12 @@ pub fn unreadable(view: &View<'_>) -> Option<Message> {
     })
 }
 
-/// Whether a replica's way back into the group would discard commits that only it has.
+/// Whether a replica's way back into the group would discard commits that only it has. One that the
+/// operator has removed had none, whatever the reason for which its copies are suspended now.
 fn keeps_commits(view: &View<'_>, name: &ReplicaName) -> bool {
-    view.member(name).is_some() && !rejoin::may_lose(view, name)
+    let had_none =
+        removed::as_removed(view, name).is_some() && !view.record.left_behind.contains_key(name);
+    view.member(name).is_some() && !rejoin::may_lose(view, name) && !had_none
 }
 
 /// Records which voters are being added or removed, and forgets those that have been removed.

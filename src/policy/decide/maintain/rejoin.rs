@@ -306,11 +306,9 @@ fn may_disconnect_primary(view: &View<'_>, rejoining: &ReplicaName) -> bool {
 }
 
 /// Whether the operator may discard what only this replica has. After a forced failover it may do
-/// so only if the user allowed it. A replica that it has removed was known to have nothing of its own.
+/// so only if the user allowed it.
 pub fn may_lose(view: &View<'_>, name: &ReplicaName) -> bool {
-    !super::suspended::is_left_behind(view, name)
-        || view.record.may_discard()
-        || super::removed::as_removed(view, name).is_some()
+    !super::suspended::is_left_behind(view, name) || view.record.may_discard()
 }
 
 /// Removes a member from the group because it cannot connect as it is. The member

@@ -40,7 +40,7 @@ fn instance(observation: &Observation, name: &ReplicaName, facts: &Facts) -> Vec
     match facts.setup.endpoint_started {
         None => return vec![Step::Provision(name.clone())],
         // `rejoin` starts the endpoints of members, unless an election needs them stopped.
-        Some(false) if facts.group.is_none() => {
+        Some(false) if facts.is_in_no_group() => {
             let epoch = observation.record.as_ref().map_or(0, |record| record.epoch);
             steps.push(Step::StartEndpoint { replica: name.clone(), epoch, deny: BTreeSet::new() });
         }

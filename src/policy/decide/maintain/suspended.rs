@@ -44,7 +44,7 @@ pub fn remember(
     record: &mut Election,
     is_in_order: impl Fn(&ReplicaName) -> bool,
 ) {
-    let Some(own) = view.primary_with_members() else { return };
+    let own = view.primary_with_members();
     // A promotion across a distributed AG suspends copies, too, and leaves nothing on them.
     let follows_twin = record.twin.as_ref().is_some_and(|twin| twin.state == TwinState::Following);
     let expects_suspension = follows_twin || is_stage(view) || view.record.may_discard();
@@ -54,7 +54,7 @@ pub fn remember(
         let waits_for_person = copies().any(|copy| {
             copy.is_suspended_by_person() && !is_own || copy.left_behind && !expects_suspension
         });
-        if copies().all(|copy| !copy.suspended) && is_in_order(name) {
+        if own.is_some() && copies().all(|copy| !copy.suspended) && is_in_order(name) {
             record.resumable.insert(name.clone());
             // A replica that has just started shows its copies only after a while.
             if copies().all(|copy| copy.local.is_some()) && !may_stop_unnoticed(view, name) {
@@ -64,7 +64,7 @@ pub fn remember(
             record.resumable.remove(name);
         }
     }
-    record.resumable.retain(|name| own.members.contains_key(name));
+    record.resumable.retain(|name| own.is_none_or(|own| own.members.contains_key(name)));
     record.suspended.retain(|name| record.resumable.contains(name));
 }
 
@@ -275,11 +275,17 @@ pub fn in_words(view: &View<'_>, name: &ReplicaName) -> String {
     if let Some(names) = list(by_server(view, name)) {
         return format!(": SQL Server has suspended {names} there after an error");
     }
-    if is_own(view, name) {
-        return ": Quorate has suspended its copies for the restart of its pod, and resumes them afterwards".into();
+    let is_suspended =
+        |copy: &GroupDatabase| copy.is_suspended_by_person() || copy.suspended_for_unknown_reason;
+    let Some(names) = list(copies_where(view, name, is_suspended)) else { return String::new() };
+    if !is_own(view, name) {
+        return format!(": data movement is suspended for {names}");
     }
-    list(copies_where(view, name, |copy| {
-        copy.is_suspended_by_person() || copy.suspended_for_unknown_reason
-    }))
-    .map_or_else(String::new, |names| format!(": data movement is suspended for {names}"))
+    let when = match is_older(view, name) {
+        true => "once it runs the primary's SQL Server version",
+        false => "afterwards",
+    };
+    format!(
+        ": Quorate has suspended its copies for the restart of its pod, and resumes them {when}"
+    )
 }

@@ -130,7 +130,7 @@ fn fails_with_abandoned(observation: &Observation, name: &ReplicaName, replica: 
     let has_failed = observation.update.failed.as_ref().is_some_and(|failed| failed.name == *name);
     if let Some(facts) = replica.facts() {
         let outside_for =
-            if facts.group.is_none() { pod.seen_for.unwrap_or_default() } else { behind };
+            if facts.is_in_no_group() { pod.seen_for.unwrap_or_default() } else { behind };
         // The update itself restarts a replica that is older than its primary.
         let waits = view.is_some_and(|view| suspended::waits_for_its_version(&view, name));
         let never_joins = replica.wanted
