@@ -14,4 +14,3 @@ spec:
   backup:
     store: {provider: AzureBlob, endpoint: shop.blob.core.windows.net, bucket: backups, path: prod, secretName: shop-backups}
     drill: {schedule: "0 4 * * 0"}
-  restoreFrom: {orCreate: true}

@@ -15,4 +15,3 @@ spec:
   backup:
     store: {endpoint: storage.googleapis.com, bucket: shop-backups, path: prod, secretName: shop-backups}
     drill: {schedule: "0 4 * * 0"}
-  restoreFrom: {orCreate: true}

@@ -61,4 +61,3 @@ spec:
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
   backup:
     store: {endpoint: "gateway.shop.svc:9000", bucket: backups, path: prod, secretName: gateway-key}
-  restoreFrom: {orCreate: true}

@@ -14,4 +14,3 @@ spec:
   backup:
     store: {endpoint: s3.eu-central-1.amazonaws.com, bucket: shop-backups, region: eu-central-1, path: prod, secretName: shop-backups}
     drill: {schedule: "0 4 * * 0"}
-  restoreFrom: {orCreate: true}

@@ -61,13 +61,7 @@ pub(super) async fn run(
     let sources = databases
         .iter()
         .map(|name| (name.clone(), vec![Source { moment, ..Source::latest(name) }]));
-    let order = Restore {
-        group: pod.order.group.clone(),
-        databases: sources.collect(),
-        or_create: false,
-        link: None,
-        on_all_replicas: false,
-    };
+    let order = Restore::new(pod.order.group.clone(), sources.collect());
     let work = RestoreWork::new(pod, &order, &backups).await?;
     pod.retry(|| work.restore_on(at, false)).await?;
     // The restore's duration is measured before DBCC CHECKDB, which a real restore does not run.

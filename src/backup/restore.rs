@@ -95,11 +95,16 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
     let backups = Backups::open(pod, &order.group).await?;
     let mut first_sources = order.databases.values().filter_map(|sources| sources.first());
     let names_line = first_sources.any(|source| source.line.is_some());
-    if !backups.lines.have_backups() && order.or_create && !names_line {
+    let is_default = order.or_create && !names_line;
+    let namespace = pod.order.owner.as_ref().map_or("", |owner| &owner.namespace);
+    let abandoned = order.abandoned_line.as_ref().filter(|_| is_default);
+    if abandoned.is_some_and(|line| backups.lines.ends_with(namespace, line)) {
+        return Ok(JobOutcome::NothingToRestore);
+    }
+    if !backups.lines.have_backups() && is_default {
         // A stage stays empty anyway.
         let begins_empty = order.group == pod.order.group && pod.order.predecessor.is_none();
-        let owner = pod.order.owner.as_ref().filter(|_| begins_empty);
-        let Some(left) = owner.and_then(|owner| backups.lines.left(&owner.namespace)) else {
+        let Some(left) = backups.lines.left(namespace).filter(|_| begins_empty) else {
             return Ok(JobOutcome::NothingToRestore);
         };
         let message = Message::with_remedy(
@@ -108,7 +113,7 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
                  gone",
                 order.group
             ),
-            "delete this group; to begin empty, apply it without spec.restoreFrom",
+            "delete this group",
         );
         return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
@@ -120,7 +125,31 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
     for name in &work.credentials {
         pod.drop_reading_credential(name).await;
     }
-    ended.map(JobOutcome::Done)
+    let done = ended?;
+    if is_default {
+        refuse_living_line(&backups, &done).await?;
+    }
+    Ok(JobOutcome::Done(done))
+}
+
+/// The same manifest in a second cluster looks like a disaster. A backup that is taken during the
+/// restore shows that the first group still runs.
+async fn refuse_living_line(before: &Backups<'_>, done: &JobResult) -> BackupResult<()> {
+    let Some(line) = done.line.as_ref().and_then(|name| before.lines.get(name)) else {
+        return Ok(());
+    };
+    let now = Backups::open(before.pod, &before.group).await?;
+    if now.lines.get(&line.name).and_then(Line::last_written) <= line.last_written() {
+        return Ok(());
+    }
+    Err(BackupError::with_remedy(
+        BackupFault::SeveralLines,
+        format!("a group of this name and namespace still writes backups into line {}", line.name),
+        format!(
+            "stop that group; to run a copy beside it, set restoreFrom.line to \"{}\"",
+            line.name
+        ),
+    ))
 }
 
 impl<'a> RestoreWork<'a> {

@@ -260,10 +260,6 @@ fn stage_spec(
     spec.stage_of = Some(StageOf { group: name.clone(), database, expire_backups: None });
     // After the switch, reverting its commit would otherwise delete the only copy of new writes.
     spec.storage.deletion_policy = spec.storage.deletion_policy.map(|_| DeletionPolicy::Retain);
-    spec.restore_from = spec
-        .backup
-        .as_ref()
-        .map(|_| RestoreFrom { or_create: Some(true), ..RestoreFrom::default() });
     if let Some(objects) = &mut spec.server_objects {
         objects.reinstate = None;
     }

@@ -155,7 +155,8 @@ fn backup(validator: &mut Validator, spec: &spec::BackupPolicy, namespace: &str)
     )?;
     let policy =
         Policy { log_interval: Duration::from_secs(seconds.into()), schedule, retention_days };
-    Some(Backup { store, policy, drill })
+    let abandoned_line = spec.start_empty_after_line.as_deref().map(str::to_lowercase);
+    Some(Backup { store, policy, drill, abandoned_line })
 }
 
 fn schedule(validator: &mut Validator, field: &str, text: &str) -> Option<Schedule> {

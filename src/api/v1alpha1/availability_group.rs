@@ -169,7 +169,11 @@ use std::collections::BTreeMap;
     .message("an S3 store needs SQL Server 2022 or later; use a newer spec.image, or a store \
               with provider AzureBlob"))]
 #[x_kube(validation =
-    Rule::new("!has(self.restoreFrom) || (has(oldSelf.restoreFrom) && \
+    Rule::new("!has(self.restoreFrom) || (!has(oldSelf.restoreFrom) && has(oldSelf.backup) && \
+               !has(self.restoreFrom.store) && !has(self.restoreFrom.group) && \
+               (has(self.restoreFrom.line) && !has(self.restoreFrom.pointInTime) || \
+               has(self.restoreFrom.orCreate) && self.restoreFrom.orCreate)) || \
+               (has(oldSelf.restoreFrom) && \
                has(self.restoreFrom.store) == has(oldSelf.restoreFrom.store) && \
                (!has(self.restoreFrom.store) || self.restoreFrom.store == \
                oldSelf.restoreFrom.store) && has(self.restoreFrom.group) == \
@@ -182,12 +186,6 @@ use std::collections::BTreeMap;
                self.restoreFrom.orCreate == oldSelf.restoreFrom.orCreate))")
     .message("spec.restoreFrom cannot be added or changed after creation, except for line; \
               create a new group, or add a database with its own restoreFrom"))]
-#[x_kube(validation =
-    Rule::new("!has(self.restoreFrom) || (has(self.databases) && \
-               self.databases.exists(database, !has(database.management) || database.management \
-               == 'Managed'))")
-    .message("spec.restoreFrom needs spec.databases; list the databases to restore, without \
-              management Ignore"))]
 #[x_kube(validation =
     Rule::new("!has(oldSelf.stageOf) || !has(oldSelf.stageOf.database) || has(self.stageOf) && \
                has(self.stageOf.database) && self.stageOf.database == oldSelf.stageOf.database")
@@ -297,14 +295,15 @@ pub struct AvailabilityGroupSpec {
     /// logs grow until you back them up yourself.
     pub backup: Option<BackupPolicy>,
     /// Restores a new group's databases from backups. Can be removed after the restore, but not
-    /// added or changed later, except for `line`. Default: empty databases.
+    /// added or changed later, except for `line`. Default: a group with `spec.backup` restores the
+    /// backups of its name and namespace, and has empty databases if there are none.
     pub restore_from: Option<RestoreFrom>,
     /// Moves a new group's databases in from another SQL Server, by its backups. Cannot be added
     /// later, and should be removed after the cutover. Default: none.
     pub import_from: Option<Box<ImportFrom>>,
     /// Makes a new group the stage of a `RollingUpgrade`: it does not create its databases, but
     /// waits for the upgrade to copy them. Leave it in the manifest after the switch. With
-    /// `restoreFrom`, the group then restores its own backups after a disaster. Default: none.
+    /// `spec.backup`, the group then restores its own backups after a disaster. Default: none.
     pub stage_of: Option<StageOf>,
     /// The disaster recovery peer: a group in another region, joined by a distributed availability
     /// group. Default: none.

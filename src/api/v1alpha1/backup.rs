@@ -52,6 +52,11 @@ pub struct BackupPolicy {
     /// with AES-256. Default: none.
     #[schemars(length(min = 1, max = 253))]
     pub encryption_certificate: Option<String>,
+    /// A backup line, in quotes. A new group then starts with empty databases instead of restoring
+    /// that line. The field has no effect once the namespace has a later line, so it can stay in
+    /// Git. Default: a new group restores its backups.
+    #[schemars(length(max = 8), regex(pattern = "^[0-9a-fA-F]{8}$"))]
+    pub start_empty_after_line: Option<String>,
 }
 
 /// A folder in an S3 bucket, or in a container of Azure Blob Storage.
@@ -160,7 +165,8 @@ pub struct RestoreFrom {
     #[schemars(length(max = 8), regex(pattern = "^[0-9a-fA-F]{8}$"))]
     pub line: Option<String>,
     /// If true, creates empty databases when the object store is reachable and has no backups of
-    /// the group. One manifest then covers first deployment and disaster recovery. Default: false.
+    /// the group, and reads another namespace's backups only if `line` is set. A group with
+    /// `spec.backup` and without `spec.restoreFrom` does the same. Default: false.
     pub or_create: Option<bool>,
 }
 

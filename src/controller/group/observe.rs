@@ -25,8 +25,8 @@ use crate::{
         watch::{self, objects::age_seconds, snapshot::Snapshot},
     },
     decide::{
-        Observation, Reason, clone::forget_original, managed, observation::Request, reason::Effect,
-        versions,
+        Observation, Reason, backup::restore::restore_by_default, clone::forget_original, managed,
+        observation::Request, reason::Effect, versions,
     },
     k8s,
     model::{Group, ReplicaName, condition::ConditionType},
@@ -233,6 +233,7 @@ fn first_facts(
         condition_of(status, ConditionType::ReadOnlyRouting).is_some();
     observation.reject_implausible_epochs();
     forget_original(&mut observation);
+    restore_by_default(&mut observation);
     state.timers.time_log(&mut observation, Instant::now());
     state.failures.work("reading status.election", stored::record_error(object));
     observation

@@ -57,7 +57,10 @@ pub fn state_of(group: &AvailabilityGroup) -> VersionState {
     let Some(status) = &group.status else { return VersionState::Unknown };
     let cutover = status.election.as_ref().and_then(|it| it.cutover.as_ref());
     let cutover = cutover.filter(|it| it.opened.is_none());
-    let has_looked = group.spec.restore_from.is_none() || status.restored.is_some();
+    let spec = &group.spec;
+    let restores =
+        spec.restore_from.is_some() || spec.backup.is_some() && spec.import_from.is_none();
+    let has_looked = !restores || status.restored.is_some();
     let recorded = status.election.as_ref().and_then(|it| it.role);
     match status.role {
         role if recorded.is_some_and(|it| it.reopened && role == Some(it.name)) => {

@@ -230,6 +230,23 @@ pub struct Restore {
     /// primary does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub on_all_replicas: bool,
+    /// With `or_create`: nothing is restored unless the namespace has a later line than this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub abandoned_line: Option<String>,
+}
+
+impl Restore {
+    /// A restore on the primary, of backups that have to be there.
+    pub fn new(group: GroupName, databases: BTreeMap<DatabaseName, Vec<Source>>) -> Self {
+        Self {
+            group,
+            databases,
+            or_create: false,
+            link: None,
+            on_all_replicas: false,
+            abandoned_line: None,
+        }
+    }
 }
 
 /// The progress of a database that is recovered. Its row tells it from one that a person has made

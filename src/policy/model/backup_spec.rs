@@ -44,6 +44,9 @@ pub struct Backup {
     pub store: Store,
     pub policy: Policy,
     pub drill: Option<Drill>,
+    /// The line after which a new group starts empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub abandoned_line: Option<String>,
 }
 
 /// `spec.backup.drill`

@@ -91,6 +91,16 @@ impl Lines {
         self.last_in(namespace)?.retired()
     }
 
+    /// Whether the store has this line, and the namespace has no backups in a later one.
+    pub fn ends_with(&self, namespace: &str, name: &str) -> bool {
+        let is_later = |line: &Line, named: &Line| {
+            line.namespace() == Some(namespace)
+                && line.written.is_some()
+                && number(line) > number(named)
+        };
+        self.get(name).is_some_and(|named| !self.0.values().any(|line| is_later(line, named)))
+    }
+
     /// The line that a namespace began last.
     pub fn last_in(&self, namespace: &str) -> Option<&Line> {
         let own = self.0.values().filter(|line| line.namespace() == Some(namespace));
@@ -189,6 +199,17 @@ impl Lines {
         };
         let Some(name) = named else {
             let line = self.meant(owner)?;
+            let is_foreign =
+                |line: &&Line| line.namespace().is_some_and(|it| it != owner.namespace);
+            if let Some(foreign) = line.filter(is_foreign).filter(|_| is_standing) {
+                return Err(Message::with_remedy(
+                    format!(
+                        "namespace {} has no backups, but there is line {foreign}",
+                        owner.namespace
+                    ),
+                    format!("to copy its data, set restoreFrom.line to \"{}\"", foreign.name),
+                ));
+            }
             let is_own = line.is_some_and(|line| line.is_of(owner));
             return Ok(if is_own { whole(line) } else { self.ancestry(line) });
         };

@@ -2,7 +2,7 @@
 //! `restoreFrom` of their own, one after another. A new group gets copies on every replica, and a
 //! cutover. A later database is restored on the primary, and seeded like any other.
 
-pub use super::pending::is_new;
+pub use super::pending::{is_new, restore_by_default};
 use super::{import, jobs, log_for_restore, pending::next_database};
 use crate::{
     decide::{
@@ -75,6 +75,7 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
         or_create: from.or_create,
         link: None,
         on_all_replicas: !observation.has_had_databases(),
+        abandoned_line: observation.backup_spec().and_then(|it| it.abandoned_line.clone()),
     }
 }
 
@@ -88,10 +89,7 @@ fn next_alone(observation: &Observation) -> Option<(&Store, Restore)> {
         .map_or(&observation.group.name, |record| &record.twin)
         .clone();
     let databases = [(name.clone(), vec![source.clone()])].into();
-    Some((
-        store,
-        Restore { group, databases, or_create: false, link: None, on_all_replicas: false },
-    ))
+    Some((store, Restore::new(group, databases)))
 }
 
 fn databases(job: &Job) -> Vec<&DatabaseName> {
@@ -256,9 +254,15 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     {
         let reason = reason_of(problem);
         let is_fixed = reason == Reason::BackupMissing && is_new(observation);
+        let is_own_history = [Reason::BackupMissing, Reason::SeveralLines].contains(&reason)
+            && is_new(observation)
+            && observation.restore_from().is_some_and(|from| from.or_create && from.line.is_none());
         let message = problem.message.clone();
         let advice = if copies::from_backups(observation) {
             "to seed over the distributed AG instead, remove spec.restoreFrom"
+        } else if is_own_history {
+            "to start with empty databases instead, set spec.backup.startEmptyAfterLine to the \
+             newest line of kubectl quorate lines, or use another spec.backup.store.path"
         } else if is_fixed {
             "to change spec.restoreFrom (except line), delete and reapply the group"
         } else {
