@@ -89,6 +89,8 @@ pub(super) struct StreamContext<'a> {
     /// The databases whose log backups continue those of the previous version.
     pub continues_predecessor: Mutex<BTreeSet<DatabaseName>>,
     pub expiry: Mutex<Expiry>,
+    /// Why the list of databases, logins and jobs is not saved.
+    pub contents_failure: Mutex<Option<crate::model::backup::Problem>>,
 }
 
 /// The outcome of deleting the backups of earlier versions.

@@ -39,6 +39,7 @@ pub async fn restore_script(
         encrypts_with: None,
         keeps_credential: false,
         predecessor: None,
+        saves: Vec::new(),
     };
     let pod = BackupPod::new(order, world);
     script(&pod, databases).await.map_err(|error| error.problem(BackupFault::RestoreFailed))

@@ -13,6 +13,7 @@
 use super::{
     all_replicas,
     backups::Backups,
+    contents::read::{Contents, complete},
     copy,
     error::{BackupError, BackupResult},
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT, supported},
@@ -25,12 +26,13 @@ use crate::{
         DatabaseName, GroupName, Message,
         backup::{
             BackupFault, BackupReport, JobOutcome, JobResult, REPORT_INTERVAL, RESTORED, Restore,
-            Source, SqlAddress, WAITS,
+            RestoredContents, Source, SqlAddress, WAITS,
         },
         line::Line,
     },
     sql::{
         backup::{
+            contents::deliver,
             restore::{self, Site},
             url,
         },
@@ -64,6 +66,8 @@ pub(super) struct RestoreWork<'a> {
     /// The databases without a restore chain, each with the reason. A missing chain is no error for
     /// a database that is already in the group.
     without_chain: Vec<(DatabaseName, Message)>,
+    /// The batch that leaves the restored logins and jobs on an instance.
+    delivery: Option<String>,
 }
 
 /// If a restore on a follower twin took this long, the Job repeats it with any newer log backups. A
@@ -117,7 +121,16 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
         );
         return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
-    let work = RestoreWork::new(pod, order, &backups).await?;
+    let Contents { order, objects, result } = Box::pin(complete(&backups, order)).await?;
+    if order.databases.is_empty() {
+        return Err(BackupError::with_remedy(
+            BackupFault::BackupMissing,
+            format!("{} has backups, but none of a database in spec.databases", order.group),
+            "list the databases to restore",
+        ));
+    }
+    let delivery = result.has_objects.then(|| deliver(&objects));
+    let work = RestoreWork { delivery, ..RestoreWork::new(pod, &order, &backups).await? };
     let ended = match order.on_all_replicas {
         true => Box::pin(work.for_cutover(began)).await,
         false => pod.retry(|| work.restore_on_primary()).await.map(|()| work.result(began)),
@@ -125,7 +138,8 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
     for name in &work.credentials {
         pod.drop_reading_credential(name).await;
     }
-    let done = ended?;
+    let contents = (result != RestoredContents::default()).then(|| Box::new(result));
+    let done = JobResult { contents, ..ended? };
     if is_default {
         refuse_living_line(&backups, &done).await?;
     }
@@ -169,6 +183,7 @@ impl<'a> RestoreWork<'a> {
             on_all_replicas: order.on_all_replicas,
             replays: Vec::new(),
             without_chain: Vec::new(),
+            delivery: None,
         };
         let site =
             || async { pod.query(pod.primary().await?.0, restore::SITE, restore::read_site).await };
@@ -340,6 +355,9 @@ impl<'a> RestoreWork<'a> {
                 }
             }
             restored.push(replay);
+        }
+        if let Some(batch) = &self.delivery {
+            pod.execute(at, batch).await?;
         }
         if !unfinished.is_empty() {
             self.preflight(at, &site, &unfinished).await?;

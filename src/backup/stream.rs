@@ -7,6 +7,7 @@
 //! no backup. The operator also takes these reports as the pod's heartbeat.
 
 use super::{
+    contents,
     database::{DatabaseLoops, PrimaryProbe, StreamContext},
     error::BackupResult,
     folder::Folder,
@@ -81,6 +82,7 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> ! {
         inventory: Default::default(),
         continues_predecessor: Default::default(),
         expiry: Default::default(),
+        contents_failure: Default::default(),
     };
     let (start, started) = mpsc::unbounded();
     let stream = BackupLoop {
@@ -95,7 +97,8 @@ pub(super) async fn run(pod: &BackupPod, policy: &Policy) -> ! {
     let databases = started.for_each_concurrent(None, std::convert::identity).boxed();
     let inventory = inventory::run(pod, &shared).boxed();
     let crossings = switch::find_crossings(pod, &shared).boxed();
-    futures::future::join4(stream.run(), databases, inventory, crossings).await.0
+    let contents = contents::write::run(pod, &shared).boxed();
+    futures::future::join5(stream.run(), databases, inventory, crossings, contents).await.0
 }
 
 impl BackupLoop<'_> {
@@ -223,6 +226,7 @@ impl BackupLoop<'_> {
         let mut batch = Vec::from_iter(all.then(|| reports::keep_only(observed.databases.keys())));
         let mut inventory = self.shared.inventory.lock().clone();
         let mut of_predecessors = self.shared.expiry.lock().clone();
+        let mut of_contents = self.shared.contents_failure.lock().clone();
         let mut expiry =
             self.pod.key_problem().filter(|problem| problem.cause == BackupFault::StoreKeyExpires);
         for ((name, running), database) in self.running.iter_mut().zip(observed.databases.values())
@@ -273,6 +277,8 @@ impl BackupLoop<'_> {
                 && self.shared.continues_predecessor.lock().contains(name);
             report.warnings.extend(of_predecessors.failure.take());
             report.warnings.extend(expiry.take());
+            // A store that refuses everything is named once.
+            report.warnings.extend(of_contents.take_if(|_| report.problem.is_none()));
             for new in
                 report.warnings.iter().filter(|warning| !running.report.warnings.contains(warning))
             {

@@ -188,6 +188,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         task: task.clone(),
         certificates: group.managed.certificates.clone(),
         encrypts_with: group.managed.backup_certificate.clone(),
+        saves: group.managed.backed_up(),
         keeps_credential: own_store.is_some_and(|own| own.shares_credential_with(store)),
         predecessor: group.stage_of.as_ref().map(|stage_of| PredecessorOrder {
             group: stage_of.group.clone(),

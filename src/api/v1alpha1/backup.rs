@@ -214,6 +214,9 @@ pub struct GroupBackupStatus {
     /// continue those of the previous version, so that new writes can be restored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub continues_predecessor: bool,
+    /// What the store does not have, and has to be kept elsewhere for a disaster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_backed_up: Vec<String>,
     /// What retention last deleted, and why.
     pub last_deletion: Option<String>,
     /// Earliest point in time to which all databases can be restored from the current line.

@@ -18,16 +18,20 @@ use crate::{
         twin,
     },
     model::{
-        DatabaseName, Message,
-        backup::{BackupKind, BackupReport, Coverage, JobResult},
+        DatabaseName, Group, Message,
+        backup::{BackupKind, BackupReport, Coverage, JobResult, LOGIN},
         condition::ConditionType,
         diagnosis::Diagnosis,
+        managed::ObjectKind,
     },
 };
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::ResourceExt as _;
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// The status lists the newest holes only.
 const MAX_HOLES: usize = 20;
@@ -178,6 +182,7 @@ pub fn warnings(observation: &Observation, before: Before<'_>) -> Vec<Warning> {
     let nothing =
         restored(observation, before).filter(|_| has_moment).and_then(|restored| restored.message);
     set(Reason::NothingRestored, nothing.map(Message::from));
+    set(Reason::ContentsNotRestored, restore::lacking(observation));
     set(Reason::RestoreLeftOver, restore::left_over(observation).map(Message::from));
     if observation.is_importing() {
         set(Reason::StoreKeyExpires, import::key_expiry(observation));
@@ -256,8 +261,37 @@ fn reported(
         recoverable_from: from.and_then(|from| from.into_iter().max()).map(next_time),
         holes,
         last_data_backup: last_data_backup(all),
+        not_backed_up: not_backed_up(&observation.group),
         ..GroupBackupStatus::default()
     }
+}
+
+/// What a restore after a disaster needs, or a user would miss, and the store does not have.
+fn not_backed_up(group: &Group) -> Vec<String> {
+    let (spec, saved) = (&group.managed, group.managed.backed_up());
+    let kinds = [
+        (ObjectKind::Logins, "logins", true),
+        (ObjectKind::Jobs, "agentJobs", group.pods.has_agent()),
+    ];
+    let unsaved = kinds.into_iter().filter(|(kind, _, exists)| *exists && !saved.contains(kind));
+    let objects = unsaved.map(|(kind, field, _)| match spec.certificates.is_empty() {
+        true => format!("{kind} made with T-SQL, until spec.serverObjects.{field} is Synchronize"),
+        false => format!("{kind} made with T-SQL, because the group has certificates"),
+    });
+    let of_logins = group.logins.iter().filter(|login| {
+        let is_generated =
+            login.connection.as_ref().is_some_and(|it| it.name == login.password_secret.0);
+        !is_generated && login.name.as_str() != LOGIN
+    });
+    let secrets: BTreeSet<_> = (group.backups.backup.iter().map(|backup| &backup.store.secret))
+        .chain(&spec.certificates)
+        .chain(spec.master_keys.values().map(|(secret, _)| secret))
+        .chain(spec.scripts.iter().map(|(_, (secret, _))| secret))
+        .chain(of_logins.map(|login| &login.password_secret.0))
+        .chain((!group.pods.admin_generated).then_some(&group.pods.admin_secret.0))
+        .chain(&group.pods.tls_secret)
+        .collect();
+    objects.chain(secrets.into_iter().map(|name| format!("Secret {name}"))).collect()
 }
 
 /// Truncates a name that an instance has read from the object store.

@@ -177,7 +177,7 @@ impl ManagedReader {
 
 /// It changes when a cutover begins, so that a Secret that was replaced just before counts.
 fn import_phase(observation: &Observation) -> Option<bool> {
-    managed::imported::secret(observation).map(|_| observation.running_cutover().is_some())
+    managed::imported::source(observation).map(|_| observation.running_cutover().is_some())
 }
 
 /// A text that changes when an instance has to be read at once: when it has restarted, has other
@@ -208,12 +208,16 @@ fn start(
         kinds.iter().copied().filter(|it| is_primary || *it != ObjectKind::Routing).collect();
     let database: Option<DatabaseName> =
         view.primary().and_then(|own| own.databases.keys().next().cloned());
+    let is_restored = managed::imported::is_from_backups(view.observation);
     let instances = instances.clone();
     let name = name.clone();
     Task::spawn(async move {
         let mut instance = ManagedInstance { is_fresh: true, ..ManagedInstance::default() };
         for kind in kinds {
-            let answer = read::kind(&instances, &name, kind, &mut instance.found).await;
+            let mut answer = read::kind(&instances, &name, kind, &mut instance.found).await;
+            if answer.is_ok() && is_restored && instances.group.managed.copies(kind) {
+                answer = read::restored(&instances, &name, kind, &mut instance.found).await;
+            }
             instance.errors.extend(answer.err().map(|error| (kind, error)));
         }
         if let Some((routing, database)) = instance.found.routing.as_mut().zip(database) {

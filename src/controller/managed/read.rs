@@ -35,3 +35,19 @@ pub async fn kind(
     }
     Ok(())
 }
+
+/// Adds the objects of one kind that a restore has left on the instance.
+pub async fn restored(
+    instances: &Instances,
+    replica: &ReplicaName,
+    kind: ObjectKind,
+    found: &mut FoundObjects,
+) -> Result<(), String> {
+    let query = aside(tables::snapshot(format!("restored {kind}")));
+    let answer = instances.run(replica, &query).await.map_err(|error| error.to_string())?;
+    let entries = tables::read_snapshot(&answer)?.entries;
+    if !entries.is_empty() {
+        found.restored.insert(kind, entries.into_iter().map(|(key, it)| (key, it.item)).collect());
+    }
+    Ok(())
+}

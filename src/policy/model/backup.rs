@@ -9,6 +9,7 @@ use super::{
     DatabaseName, GroupName, Lsn, Message, ReplicaName,
     import::{CutoverMode, ImportStatus},
     line::{Inventory, Owner},
+    managed::ObjectKind,
     schedule::Schedule,
     transfer::{Transfer, TransferReport},
     upgrade::Verification,
@@ -130,6 +131,9 @@ pub struct PodOrder {
     /// From `spec.stageOf`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predecessor: Option<PredecessorOrder>,
+    /// The kinds of server objects that the backup pod copies into the store.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub saves: Vec<ObjectKind>,
 }
 
 /// The group that had the users before an upgrade.
@@ -233,6 +237,34 @@ pub struct Restore {
     /// With `or_create`: nothing is restored unless the namespace has a later line than this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abandoned_line: Option<String>,
+    /// Set for a new group, which also gets what only the store knows of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub whole: Option<WholeGroup>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct WholeGroup {
+    /// The point in time and the line of the databases that are not listed.
+    #[schemars(with = "Option<String>")]
+    pub moment: Option<Timestamp>,
+    pub line: Option<String>,
+    /// The databases with management Ignore.
+    pub ignored: Vec<DatabaseName>,
+    /// The kinds of server objects that the group synchronizes.
+    pub objects: Vec<ObjectKind>,
+}
+
+/// How the store's description of a group has changed a restore.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RestoredContents {
+    /// The restored databases that the order did not list.
+    pub added: Vec<DatabaseName>,
+    /// The listed databases that the group never had.
+    pub omitted: Vec<DatabaseName>,
+    /// Whether the instances have got logins or jobs.
+    pub has_objects: bool,
+    /// What was not restored, and why.
+    pub lacking: Option<String>,
 }
 
 impl Restore {
@@ -245,6 +277,7 @@ impl Restore {
             link: None,
             on_all_replicas: false,
             abandoned_line: None,
+            whole: None,
         }
     }
 }
@@ -442,6 +475,7 @@ pub enum BackupFault {
     LogGrowing,
     ClocksDiffer,
     KeyNotInBackup,
+    ContentsNotSaved,
     RetentionFailed,
     BackupVanished,
     BackupExpired,
@@ -489,6 +523,8 @@ pub struct JobResult {
     /// Whether every database of an import ends with a tail-log backup.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tail_log: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contents: Option<Box<RestoredContents>>,
 }
 
 /// A number of bytes for people: "212 GB", "1.5 MB".

@@ -32,6 +32,11 @@ pub struct CutoverRecord {
     /// Whether that line is the group's own, and records that users had left it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retired: bool,
+    /// Whether logins or jobs come from the backups, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_objects: bool,
+    /// What the backups should have had besides the listed databases, and why it was not restored.
+    pub lacking: Option<String>,
     /// Bytes that were restored on each replica.
     pub bytes: i64,
     /// How long the restore took, in seconds. For an import: its last backups.

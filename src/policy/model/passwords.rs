@@ -9,6 +9,8 @@ use std::{collections::BTreeMap, fmt::Write as _};
 /// The entry for the operator's own three logins.
 pub const OPERATOR: &str = "operator";
 pub const SEPARATOR: &str = "; ";
+/// The version of a login that has left the spec, and was disabled for that.
+pub const REVOKED: &str = "revoked";
 
 /// The name of a login's entry. Quorate knows its logins by these names, so no login may pass for
 /// another one, or for [`OPERATOR`].

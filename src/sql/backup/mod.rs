@@ -8,6 +8,7 @@
 pub(crate) mod apply;
 
 pub mod barrier;
+pub mod contents;
 pub mod header;
 pub mod printed;
 pub mod probe;

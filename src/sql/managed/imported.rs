@@ -20,11 +20,12 @@ fn key(kind: ObjectKind) -> String {
 
 /// The keys and values of the Secret.
 pub fn encode(objects: ImportedObjects) -> BTreeMap<String, String> {
-    let document = |items: Items| {
-        let entries = items.into_iter().map(|(key, item)| (key, Entry::new((0, 0), item)));
-        tables::encode(StoredSnapshot { entries: entries.collect(), ..StoredSnapshot::default() })
-    };
     objects.into_iter().map(|(kind, items)| (key(kind), document(items))).collect()
+}
+
+pub(in crate::sql) fn document(items: Items) -> String {
+    let entries = items.into_iter().map(|(key, item)| (key, Entry::new((0, 0), item)));
+    tables::encode(StoredSnapshot { entries: entries.collect(), ..StoredSnapshot::default() })
 }
 
 /// No error quotes the Secret.

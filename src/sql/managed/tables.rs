@@ -1,7 +1,7 @@
 //! Reads what [`crate::sql::statement::managed::tables`] writes.
 
 use crate::{
-    model::managed::{Hidden, ObjectKind, StoredSnapshot},
+    model::managed::{Hidden, StoredSnapshot},
     sql::{Answer, cells::rows, statement::managed::tables::decode},
 };
 use std::collections::BTreeMap;
@@ -23,7 +23,8 @@ pub(super) fn read_marks(answer: &Answer) -> Result<BTreeMap<String, Hidden>, St
     rows(answer, 0).map(|row| Ok((row.word("name")?, Hidden::new(row.word("version")?)))).collect()
 }
 
-pub fn snapshot(kind: ObjectKind) -> String {
+/// `kind` is `logins` or `jobs`, or that after `restored ` for what a restore has delivered.
+pub fn snapshot(kind: impl std::fmt::Display) -> String {
     format!(
         "\
 IF OBJECT_ID(N'master.dbo.quorate_objects') IS NOT NULL

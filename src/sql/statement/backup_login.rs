@@ -51,6 +51,7 @@ pub fn rights() -> String {
         user(LOGIN),
         grant("SELECT ON dbo.quorate"),
         grant("SELECT, INSERT, UPDATE, DELETE ON dbo.quorate_backup"),
+        super::managed::tables::GRANT_BACKUP.into(),
         // After an error in there, the session is in master again.
         format!("EXEC ({});", literal(&in_msdb.join("\n"))),
         grant("CREATE ANY DATABASE"),

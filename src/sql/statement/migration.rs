@@ -142,5 +142,5 @@ fn to_format_6(_: &Context<'_>) -> Result<Vec<String>, Unbuildable> {
     );
     let old = "N'ROLLBACK;' + NCHAR(10) + N'END;'";
     let new = format!("{} + {old}", literal(&format!("OR {MAY_BE_PROMOTED} ")));
-    Ok(vec![edit_fence(6, &lacks_the_case, old, &new)])
+    Ok(vec![edit_fence(6, &lacks_the_case, old, &new), super::managed::tables::GRANT_BACKUP.into()])
 }

@@ -85,6 +85,8 @@ fn begin(view: &View<'_>) -> Option<CutoverRecord> {
         point_in_time: Time(done.moment),
         line: done.line.clone(),
         retired: done.retired,
+        has_objects: done.contents.as_ref().is_some_and(|contents| contents.has_objects),
+        lacking: done.contents.as_ref().and_then(|contents| contents.lacking.clone()),
         bytes: done.bytes.cast_signed(),
         seconds: done.seconds.cast_signed(),
         began: observation.at,

@@ -9,11 +9,13 @@
 //! | backup pod | [`due`], [`retire`] | Which backup is due, and which may be deleted? |
 //! | backup pod | [`coverage`] | How far back can a database be restored? |
 //! | every pod | [`receipt`], [`lines`] | Which backups exist, and who wrote them? |
+//! | every pod | [`contents`] | Which databases, logins and jobs did the group have? |
 //! | restore pod | [`archive`], [`chain`] | Which backups reach a point in time? |
 //! | restore pod | [`sets`] | Which of another server's backups come next? |
 
 pub mod archive;
 pub mod chain;
+pub mod contents;
 pub mod coverage;
 pub mod cutover;
 pub mod drill;

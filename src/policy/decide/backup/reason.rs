@@ -74,6 +74,14 @@ reasons! {
         "Continues.",
         "Keep the certificate and its key outside the cluster: nothing can be restored without \
          them.";
+    ContentsNotSaved: Warning [],
+        "The list of the group's databases, logins and jobs cannot be written to the store.",
+        "Retries. A restore would use the last list that was written.",
+        "Correct what the message names.";
+    ContentsNotRestored: Warning [],
+        "A restore could not bring back unlisted databases, or logins and jobs.",
+        "Restores the listed databases, and shows this for a day.",
+        "Create what is missing, or restore a database with `kubectl quorate restore`.";
     RetentionFailed: Warning [],
         "Old backups could not be deleted.",
         "Retries within an hour. The bucket keeps growing.",

@@ -12,10 +12,10 @@ use crate::{
         twin::{self, copies},
     },
     model::{
-        DatabaseName, Message, ReplicaName,
+        DatabaseName, Management, Message, ReplicaName,
         backup::{
             BackupFault, BackupReport, JobOutcome, JobResult, PodTask, Problem, Restore, Source,
-            Store,
+            Store, WholeGroup,
         },
         backup_spec::{Job, JobKind, RestoreFrom},
         name::hash,
@@ -69,6 +69,8 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
         (name.clone(), [same].into_iter().chain(own).collect())
     };
     let databases = desired::managed(observation).map(sources).collect();
+    let listed = observation.group.databases.iter();
+    let ignored = listed.filter(|database| database.management == Management::Ignore);
     Restore {
         group: from.group.clone(),
         databases,
@@ -76,6 +78,12 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
         link: None,
         on_all_replicas: !observation.has_had_databases(),
         abandoned_line: observation.backup_spec().and_then(|it| it.abandoned_line.clone()),
+        whole: (!observation.has_had_databases()).then(|| WholeGroup {
+            moment: from.moment,
+            line: from.line.clone(),
+            ignored: ignored.map(|database| database.name.clone()).collect(),
+            objects: observation.group.managed.backed_up(),
+        }),
     }
 }
 
@@ -104,7 +112,12 @@ fn databases(job: &Job) -> Vec<&DatabaseName> {
 pub fn for_cutover(observation: &Observation) -> Option<(Vec<DatabaseName>, &JobResult)> {
     let job = job(observation)?;
     let JobOutcome::Done(done) = jobs::outcome(observation, &job)? else { return None };
-    let names: Vec<_> = databases(&job).into_iter().cloned().collect();
+    let mut names: Vec<_> = databases(&job).into_iter().cloned().collect();
+    if let Some(contents) = &done.contents {
+        names.retain(|name| !contents.omitted.contains(name));
+        names.extend(contents.added.iter().cloned());
+        names.sort();
+    }
     let own = &observation.primary()?.databases;
     let is_complete = done.copies.contains(&observation.primary_name()?.to_string())
         && names.iter().all(|name| own.contains_key(name));
@@ -182,7 +195,8 @@ fn restore_step(observation: &Observation) -> Option<Step> {
         let is_old = jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
         is_old
             && jobs::outcome(observation, job).is_some()
-            && databases(job).into_iter().any(|name| follows || awaits(observation, name))
+            && (databases(job).into_iter().any(|name| follows || awaits(observation, name))
+                || databases(job).is_empty())
     };
     let job = job(observation).filter(|job| job.kind == JobKind::Restore && !is_over(job));
     jobs::step(observation, JobKind::Restore, job)
@@ -244,7 +258,7 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
     }
     let has_begun = jobs::facts(observation, &job).is_some();
     if let Some(awaited) = log_for_restore::awaited(observation).filter(|_| !has_begun) {
-        let names = list(databases(&job))?;
+        let names = list(databases(&job)).unwrap_or_else(|| "the databases".into());
         return Some((Reason::Restoring, format!("restoring {names}; {awaited}").into()));
     }
     let failure =
@@ -274,8 +288,15 @@ pub fn state(observation: &Observation) -> Option<(Reason, Message)> {
         Some(BackupReport::Restoring { progress, .. }) => format!("{name} ({progress})"),
         _ => name.to_string(),
     };
-    let all: Vec<_> = databases(&job).into_iter().map(progress).collect();
-    let now = format!("restoring {}; {}", all.join(", "), jobs::in_words(observation, &job));
+    let all =
+        list(databases(&job).into_iter().map(progress)).unwrap_or_else(|| "the databases".into());
+    let what = match observation.restore_from().is_some_and(|from| from.or_create) {
+        true if is_new(observation) && observation.backups.reports.is_empty() => {
+            "looking for backups of"
+        }
+        _ => "restoring",
+    };
+    let now = format!("{what} {all}; {}", jobs::in_words(observation, &job));
     let failed = failure.map(|failure| failure.problem.message.clone());
     let message = failed.map(|why| why.prefixed(format!("{now}; the last attempt failed: ")));
     Some((Reason::Restoring, message.unwrap_or_else(|| now.into())))
@@ -321,6 +342,14 @@ pub fn why_nothing(observation: &Observation) -> Option<String> {
         "{why}; if you meant to restore, apply a group under a new name with restoreFrom.group \
          and store.path set"
     ))
+}
+
+/// What the restore of a new group could not bring back. It is named for a day.
+pub fn lacking(observation: &Observation) -> Option<Message> {
+    let cutover = observation.cutover()?;
+    let is_recent = observation.since(cutover.began / 1_000) < Duration::from_hours(24);
+    let remedy = "create what is missing; restore a database with kubectl quorate restore";
+    cutover.lacking.as_ref().filter(|_| is_recent).map(|why| Message::with_remedy(why, remedy))
 }
 
 /// A sentence about a database whose restore was given up halfway.

@@ -1,9 +1,10 @@
-//! `spec.importFrom.serverObjectsSecret`. Until writers are let in, the snapshot follows that
-//! Secret as a twin follows its leader.
+//! The logins and jobs that come with the databases of a new group: from
+//! `spec.importFrom.serverObjectsSecret`, or from the group's backups. Until writers are let in, the
+//! snapshot follows them as a twin follows its leader.
 
 use super::difference::{Difference, given};
 use crate::{
-    decide::{Observation, Reason},
+    decide::{Observation, Reason, backup::restore},
     model::{
         LoginName, Message,
         managed::{Entries, Entry, ImportedObjects, ObjectKind, ServerObject},
@@ -16,8 +17,40 @@ pub fn secret(observation: &Observation) -> Option<&String> {
     observation.import_from()?.server_objects_secret.as_ref().filter(|_| observation.is_importing())
 }
 
+/// Whether a cutover waits for the logins and jobs that a restore has delivered.
+pub fn is_from_backups(observation: &Observation) -> bool {
+    observation.running_cutover().is_some_and(|cutover| cutover.has_objects)
+        && !observation.group.managed.copied.is_empty()
+}
+
+/// Where the objects come from, in words. `None`: none come.
+pub fn source(observation: &Observation) -> Option<String> {
+    let of_import = secret(observation).map(|name| format!("Secret {name}"));
+    of_import.or_else(|| is_from_backups(observation).then(|| "the backups".into()))
+}
+
 fn objects(observation: &Observation) -> Result<&ImportedObjects, Difference> {
-    given(observation.managed.secrets.imported.as_ref(), Reason::ObjectRefused)
+    if !is_from_backups(observation) {
+        return given(observation.managed.secrets.imported.as_ref(), Reason::ObjectRefused);
+    }
+    // A replica with a new volume has got none.
+    let mut all = observation.managed.instances.values().filter(|it| it.errors.is_empty());
+    let found = all.find(|instance| !instance.found.restored.is_empty());
+    let unread = || Difference::new(Reason::NotRead, "they have not been read yet");
+    found.map(|instance| &instance.found.restored).ok_or_else(unread)
+}
+
+/// Whether a login of the spec may still come with the SID of its users, so that it gets no new one.
+pub(super) fn may_bring(observation: &Observation, login: &LoginName) -> bool {
+    let is_restoring = restore::is_new(observation)
+        && observation.running_cutover().is_none()
+        && !observation.has_no_backups_to_restore()
+        && observation.group.managed.backed_up().contains(&ObjectKind::Logins);
+    // The next version of an import's Secret may have any login.
+    secret(observation).is_some()
+        || is_restoring
+        || is_from_backups(observation)
+            && (objects(observation).is_err() || sid(observation, login).is_some())
 }
 
 /// The Secret's objects, and a drop for each one that only an earlier version of it had.

@@ -82,7 +82,7 @@ fn apply(view: &View<'_>, goal: &Goal<'_>, instance: &Principals) -> Vec<Differe
     let here = join(live, instance, live);
     let mut changes = comparison(view, name, &source, &here, true).changes();
     // A login of the spec is created with its own password, and with the source's SID.
-    if imported::secret(view.observation).is_some() {
+    if imported::source(view.observation).is_some() {
         let of_spec = view.observation.group.logins.iter().map(|login| &login.name);
         let lacking = of_spec.filter(|login| !has_name(instance.logins.keys(), login));
         changes.retain(|change| match change {

@@ -132,11 +132,11 @@ pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
     })
 }
 
-/// Why an import may not let writers in yet. Its Secret is ignored from then on, so the snapshot
-/// has to hold all of it. An object that SQL Server refuses holds up nothing.
+/// Why a cutover may not let writers in yet. Its logins and jobs are ignored from then on, so the snapshot
+/// has to hold them all. An object that SQL Server refuses holds up nothing.
 pub fn awaited_by_import(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
-    let secret = imported::secret(observation)?;
+    let source = imported::source(observation)?;
     let primary = view.record.primary();
     let mut kinds = observation.group.managed.copied.keys();
     let unstored = kinds.find_map(|kind| snapshot::awaits_import(view, *kind));
@@ -149,5 +149,5 @@ pub fn awaited_by_import(view: &View<'_>) -> Option<Message> {
         login::compare(view).into_iter().find(is_next).or_else(|| spec_login::awaits_sid(view))
     };
     let first = unstored.or_else(logins)?.in_words();
-    Some(first.prefixed(format!("writers wait for the logins and jobs of Secret {secret}: ")))
+    Some(first.prefixed(format!("writers wait for the logins and jobs of {source}: ")))
 }

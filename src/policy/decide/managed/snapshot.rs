@@ -64,7 +64,7 @@ pub(super) fn synchronize<'a>(
         == observation.replicas.values().filter(|replica| replica.mode.holds_data()).count();
     let mut known = newest(all, is_complete);
     known.retain(|_, entry| !observation.group.managed.excludes(kind, entry.item.object.name()));
-    let leaders = match imported::secret(observation) {
+    let leaders = match imported::source(observation) {
         Some(_) => imported::entries(observation, kind, &known),
         None => leaders(observation, kind),
     };
@@ -193,7 +193,7 @@ fn changed(
     for (key, entry) in leaders {
         set(&mut next, key, entry.wanted(), version);
     }
-    if imported::secret(view.observation).is_some() {
+    if imported::source(view.observation).is_some() {
         let new =
             next.iter_mut().filter(|(_, entry)| entry.version == version && !entry.is_dropped);
         new.for_each(|(_, entry)| entry.is_imported = true);

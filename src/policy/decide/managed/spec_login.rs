@@ -80,9 +80,8 @@ fn missing(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differe
     };
     let anywhere =
         view.observation.members().find_map(|(_, facts, _)| facts.logins.get(&login.name));
-    // The next version of an import's Secret may bring the login, so it gets no new SID before.
     let is_imported =
-        imported::secret(view.observation).is_some() && login.name.as_str() != backup::LOGIN;
+        login.name.as_str() != backup::LOGIN && imported::may_bring(view.observation, &login.name);
     let sid = match is_imported {
         true => Some(imported::sid(view.observation, &login.name)?),
         false => on_primary.logins.get(&login.name),

@@ -22,6 +22,9 @@ pub struct FoundObjects {
     /// The serial of the snapshot that `msdb` was stamped with.
     pub msdb_serial: Option<i64>,
     pub job_snapshot: Option<StoredSnapshot>,
+    /// What the restore Job has delivered. It is read only during its cutover.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restored: super::ImportedObjects,
     /// The version of each script that has run to its end.
     pub scripts: Option<BTreeMap<String, Hidden>>,
     pub routing: Option<FoundRouting>,

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
     Ord,
     Serialize,
     Deserialize,
+    schemars::JsonSchema,
     strum::Display,
     strum::VariantArray,
 )]
@@ -54,6 +55,12 @@ pub struct ManagedSpec {
 impl ManagedSpec {
     pub fn copies(&self, kind: ObjectKind) -> bool {
         self.copied.contains_key(&kind)
+    }
+
+    /// The kinds that backups hold. The file would be plain beside encrypted data, so a group with
+    /// certificates saves none.
+    pub fn backed_up(&self) -> Vec<ObjectKind> {
+        self.copied.keys().copied().filter(|_| self.certificates.is_empty()).collect()
     }
 
     pub fn excludes(&self, kind: ObjectKind, name: &str) -> bool {

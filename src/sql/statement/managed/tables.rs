@@ -21,7 +21,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A longer document, in UTF-16 code units, would not fit into an answer.
 const MAX_DOCUMENT_LENGTH: usize = 2_000_000;
 
-/// Besides administrators, only a twin may read snapshots.
+pub(in crate::sql) const TABLE: &str = "\
+IF OBJECT_ID(N'master.dbo.quorate_objects') IS NULL
+    CREATE TABLE master.dbo.quorate_objects (kind nvarchar(20) NOT NULL PRIMARY KEY, serial bigint NOT NULL, document nvarchar(max) NOT NULL);";
+
+/// The backup pod copies the snapshots into the store.
+pub(in crate::sql) const GRANT_BACKUP: &str = "\
+IF USER_ID(N'quorate_backup') IS NOT NULL AND OBJECT_ID(N'master.dbo.quorate_objects') IS NOT NULL
+    GRANT SELECT ON dbo.quorate_objects TO [quorate_backup];";
+
+/// Besides administrators and the backup pod, only a twin may read snapshots.
 pub const GRANT_TWIN: &str = "\
 IF USER_ID(N'quorate_twin') IS NOT NULL AND OBJECT_ID(N'master.dbo.quorate_objects') IS NOT NULL
     GRANT SELECT ON dbo.quorate_objects TO [quorate_twin];";
@@ -123,11 +132,12 @@ pub(super) fn store(kind: ObjectKind, snapshot: &StoredSnapshot) -> Result<Strin
     let stamp = if snapshot.msdb == Msdb::Stamped { stamp(serial + 1) } else { String::new() };
     Ok(format!(
         "\
-IF OBJECT_ID(N'master.dbo.quorate_objects') IS NULL
-    CREATE TABLE master.dbo.quorate_objects (kind nvarchar(20) NOT NULL PRIMARY KEY, serial bigint NOT NULL, document nvarchar(max) NOT NULL);
+{TABLE}
 {GRANT_TWIN}
+{GRANT_BACKUP}
 {write}
-{changed}{stamp}"))
+{changed}{stamp}"
+    ))
 }
 
 /// Writes the serial of a snapshot into `msdb`. It comes last: without it, the instance only
