@@ -73,6 +73,7 @@ pub const FIELDS: &[(&str, &[CopyPurpose], StageRule)] = &[
     ("synchronous", ALL, MayDiffer),
     ("tls", &[Stage], OwnCheck),
     ("twin", &[Stage], OwnCheck),
+    ("unlistedDatabases", WITH_DATA, MayDiffer),
     ("update", WITH_DATA, MayDiffer),
     ("upgradesFrom", &[], MayDiffer),
 ];

@@ -30,9 +30,9 @@ enum SpecPart {
 
 fn part_of(field: &str) -> SpecPart {
     match field.trim_start_matches("spec.").split(['.', '[']).next() {
-        Some("databases" | "restoreFrom" | "importFrom" | "stageOf" | "twin") => {
-            SpecPart::Databases
-        }
+        Some(
+            "databases" | "unlistedDatabases" | "restoreFrom" | "importFrom" | "stageOf" | "twin",
+        ) => SpecPart::Databases,
         Some("backup") => SpecPart::Backup,
         Some("logins" | "disableSa") => SpecPart::Logins,
         Some("serverObjects") => SpecPart::ServerObjects,

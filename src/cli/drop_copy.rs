@@ -1,4 +1,4 @@
-//! `kubectl quorate drop`: drops a restored database from every replica.
+//! `kubectl quorate drop`: drops a restored or an unlisted database from every replica.
 
 use super::{
     KubeSession,

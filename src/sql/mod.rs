@@ -24,6 +24,7 @@ pub mod space;
 pub mod statement;
 pub mod transactions;
 pub mod twin;
+pub mod unlisted;
 pub mod watchdog;
 
 pub use connect::{Dial, Servers, Target, Tcp};

@@ -298,7 +298,7 @@ pub fn read_users(answer: &[Vec<Row>]) -> Result<BTreeMap<String, DatabaseUser>,
 /// The batch reads both clocks, because datetimes are local. It runs apart from the probe, because
 /// it reads logs.
 pub const LOG_BACKUPS: &str = "\
-SELECT d.name, d.create_date, l.log_backup_time, DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead, GETUTCDATE() AS utc_now
+SELECT d.name, l.log_backup_time, DATEDIFF(second, GETUTCDATE(), GETDATE()) AS ahead, GETUTCDATE() AS utc_now
 FROM sys.databases AS d
 CROSS APPLY sys.dm_db_log_stats(d.database_id) AS l
 WHERE d.database_id > 4 AND d.state = 0 AND d.recovery_model = 1;";
@@ -315,8 +315,16 @@ fn read_log_backup(row: &Cells<'_>) -> Result<Option<(DatabaseName, LogBackup)>,
     let ahead = facts::ahead(row)?;
     let last =
         row.second("log_backup_time")?.filter(|second| *second > 0).map(|second| second - ahead);
-    let created = row.second("create_date")?.unwrap_or_default() - ahead;
-    Ok(Some((name, LogBackup { last, created, read: utc })))
+    Ok(Some((name, LogBackup { last, read: utc, ..LogBackup::default() })))
+}
+
+/// The answer to [`super::statement::discarded_log::query`]. `None`: there is no log chain.
+pub fn read_log_chain(answer: &[Vec<Row>]) -> Option<crate::decide::observation::LogChain> {
+    let row = Cells(answer.last()?.first()?);
+    Some(crate::decide::observation::LogChain {
+        end: row.text("backed_up").ok()??,
+        mark: row.text("mark").ok()?,
+    })
 }
 
 /// Reads what the backup pod and restores have reported.

@@ -4,8 +4,11 @@ use super::{names, validator::Validator};
 use crate::{
     api::v1alpha1::{AvailabilityGroupSpec, availability_group as spec, pods::ObjectMetadata},
     model::{
-        DatabaseName, GroupName, Login, LoginName, backup::LOGIN, backup_spec::login_secret,
-        group::ConnectionSecret, name::is_same,
+        DatabaseName, GroupName, Login, LoginName,
+        backup::LOGIN,
+        backup_spec::login_secret,
+        group::{ConnectionSecret, PUBLIC},
+        name::is_same,
     },
 };
 use std::collections::BTreeMap;
@@ -152,12 +155,16 @@ fn login_databases(
             continue;
         };
         validator.require(
-            database.roles.iter().all(|role| LoginName::new(role).is_ok()),
+            database.roles.iter().flatten().all(|role| LoginName::new(role).is_ok()),
             &format!("{field}.roles"),
             "must be names of 1 to 128 characters without control characters",
             "correct them",
         );
-        found.insert(name, database.roles.clone());
+        let roles = match &database.roles {
+            Some(roles) if roles.is_empty() => vec![PUBLIC.into()],
+            roles => roles.clone().unwrap_or_default(),
+        };
+        found.insert(name, roles);
     }
     found
 }

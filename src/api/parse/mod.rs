@@ -79,6 +79,7 @@ pub(super) fn parse_leniently(
             .required_synchronized_secondaries_to_commit
             .and_then(|value| u32::try_from(value).ok()),
         databases: databases(&mut validator, spec),
+        unlisted_databases: spec.unlisted_databases,
         logins: logins::logins(&mut validator, spec, &name),
         backups: backup::backups(&mut validator, object, &name),
         managed: managed::managed(&mut validator, spec),

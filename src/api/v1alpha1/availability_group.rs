@@ -265,8 +265,12 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub databases: Vec<Database>,
+    /// What happens to a database that is made on the primary with T-SQL. Join: a small one is added
+    /// to the group after a minute, and any other makes the group not Ready. Ignore: it stays on its
+    /// instance. Default: Join. A group that was created by Quorate 0.0.5 or earlier only warns.
+    pub unlisted_databases: Option<crate::model::group::UnlistedDatabases>,
     /// Application logins, created with the same SID on every replica. A login removed from this
-    /// list keeps its permissions, and raises the warning UnlistedLogin, until you drop it.
+    /// list is disabled, and is enabled when you list it again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
@@ -452,8 +456,8 @@ pub struct Login {
     /// Labels and annotations for `connectionSecret` alone, such as those of a tool that copies
     /// Secrets.
     pub connection_secret_metadata: Option<ObjectMetadata>,
-    /// Databases in which the login has a user, and its roles there. Removing an entry does not
-    /// drop the user.
+    /// Databases in which the login has a user, and its roles there. Removing an entry denies the
+    /// user CONNECT until you list the database again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
@@ -468,11 +472,11 @@ pub struct LoginDatabase {
     #[schemars(length(min = 1, max = 128))]
     pub name: String,
     /// The user's database roles, such as `db_datareader`. The user is removed from unlisted fixed
-    /// roles, but stays in user-defined ones. If unset, no role is changed.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// roles, but stays in user-defined ones. `[]` means no fixed role. If unset, no role is changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 128)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
-    pub roles: Vec<String>,
+    pub roles: Option<Vec<String>>,
 }
 
 /// A key of a Secret in the same namespace.

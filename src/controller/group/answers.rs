@@ -38,6 +38,9 @@ fn of_instance(step: &Step, answer: Result<Answer, Error>, state: &mut State) ->
         return answer.map(drop).into();
     }
     let answer = answer.map(drop);
+    if matches!(step, Step::DiscardLog { .. }) {
+        state.readers.log_backups.forget();
+    }
     state.refusals.extend(state.failures.new_refusal(step, &answer));
     if let Step::Managed { replica, change, .. } = step {
         state.readers.managed.answered(replica, change, &answer);

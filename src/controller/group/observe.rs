@@ -204,7 +204,6 @@ fn first_facts(
         hibernation: status.and_then(|status| status.hibernation.clone()),
         known_databases: stored::known_databases(object),
         database_ids: stored::database_ids(object),
-        unlisted_logins: stored::unlisted_logins(object, group),
         session_timeout_set: stored::session_timeout_set(object),
         since_unplanned: stored::since_unplanned(object, wall),
         has_more_zones: replicas::has_more_zones(group, &replicas, &shared.stores),

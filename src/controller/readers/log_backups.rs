@@ -2,10 +2,13 @@
 
 use super::{ReadContext, Reader};
 use crate::{
-    controller::runtime::background::{Background, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL},
-    decide::observation::LogBackup,
-    model::DatabaseName,
-    sql::probe,
+    controller::{
+        connect::instances::{Instances, query},
+        runtime::background::{Background, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL},
+    },
+    decide::{maintain::unused_log, observation::LogBackup},
+    model::{DatabaseName, ReplicaName},
+    sql::{Batch, Error, probe, space, statement::discarded_log},
 };
 use std::collections::BTreeMap;
 
@@ -14,6 +17,35 @@ pub struct LogBackups {
     /// As a primary reported them last.
     known: Option<BTreeMap<DatabaseName, LogBackup>>,
     answer: Background<Result<BTreeMap<DatabaseName, LogBackup>, String>>,
+}
+
+impl LogBackups {
+    /// A log was discarded, or may have been.
+    pub fn forget(&mut self) {
+        *self = Self::default();
+    }
+}
+
+async fn ask(
+    instances: &Instances,
+    primary: &ReplicaName,
+) -> Result<BTreeMap<DatabaseName, LogBackup>, Error> {
+    let batch = format!("{}\n{}", space::LOG_SPACE, probe::LOG_BACKUPS);
+    let answer = instances.query_aside(primary, &batch).await?;
+    let rows = answer.first().map(Vec::as_slice).unwrap_or_default();
+    let spaces = space::read_log_space(rows).map_err(Error::Lost)?;
+    let mut all = probe::read_log_backups(&answer)?;
+    for (name, backup) in &mut all {
+        backup.used_percent = spaces.used_percent(name);
+        if unused_log::needs_chain(backup) {
+            let batch =
+                Batch { database: Some(name.clone()), ..query(&discarded_log::query(name)) };
+            // A database that cannot be opened holds up no other.
+            let answer = instances.run(primary, &batch).await.ok();
+            backup.chain = answer.and_then(|answer| probe::read_log_chain(&answer));
+        }
+    }
+    Ok(all)
 }
 
 impl Reader for LogBackups {
@@ -36,8 +68,7 @@ impl Reader for LogBackups {
                 let instances = instances.clone();
                 let primary = primary.clone();
                 let ask = async move || {
-                    let answer = instances.query_aside(&primary, probe::LOG_BACKUPS).await;
-                    let found = answer.and_then(|answer| probe::read_log_backups(&answer));
+                    let found = ask(&instances, &primary).await;
                     Some(found.map_err(|error| format!("{primary}: {error}")))
                 };
                 self.answer.ask_and_wait(ROUTINE_READ_INTERVAL, QUERY_WAIT_TIMEOUT, ask).await;

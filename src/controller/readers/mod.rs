@@ -12,7 +12,7 @@ pub mod missing_pods;
 pub mod orphaned_users;
 pub mod pages;
 pub mod progress;
-pub mod unlisted_logins;
+pub mod unlisted_databases;
 pub mod upgrade;
 pub mod users;
 

@@ -45,7 +45,10 @@ pub fn without_record(observation: &Observation) -> Plan {
         return Plan::new(Reason::InvalidSpec, "spec.synchronous.replicas is 0");
     };
     Plan::new(Reason::CreatingGroup, format!("{first} will be the first primary"))
-        .record(Election::first(first.clone(), observation.at))
+        .record(Election {
+            follows_primary: true,
+            ..Election::first(first.clone(), observation.at)
+        })
         .recheck_now()
 }
 
@@ -104,7 +107,8 @@ fn found(observation: &Observation) -> Option<Plan> {
     }
     if let Some(first) = unfinished(observation) {
         let message = format!("continuing to set up the group on {first}");
-        let record = Election::first(first.clone(), observation.at);
+        let record =
+            Election { follows_primary: true, ..Election::first(first.clone(), observation.at) };
         return Some(Plan::new(Reason::CreatingGroup, message).record(record).recheck_now());
     }
     let message = Message::with_remedy(

@@ -37,6 +37,8 @@ pub enum Concern {
     Fence,
     Members,
     Certificates,
+    /// A database that is on one instance only.
+    Outside,
     Address,
 }
 

@@ -98,6 +98,10 @@ pub struct WrittenElection {
     /// refused FAILOVER while it was stopped.
     #[serde(default)]
     pub starts_endpoint_first: bool,
+    /// Whether new databases, logins and jobs follow the primary by default. False for a group that
+    /// was created by Quorate 0.0.5 or earlier.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_primary: bool,
     /// When the election reached each phase.
     #[serde(default, skip_serializing_if = "Times::is_unset")]
     pub times: Times,

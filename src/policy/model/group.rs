@@ -41,6 +41,9 @@ pub struct Group {
     pub commit_quorum: Option<u32>,
     /// The databases, in the order of the spec.
     pub databases: Vec<Database>,
+    /// `None`: the election record says whether they join.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unlisted_databases: Option<UnlistedDatabases>,
     /// The logins of applications, in the order of the spec, and the one that takes backups.
     pub logins: Vec<Login>,
     #[serde(default)]
@@ -150,6 +153,13 @@ pub enum Management {
     Ignore,
 }
 
+/// What happens to a database that somebody makes on the primary with T-SQL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum UnlistedDatabases {
+    Join,
+    Ignore,
+}
+
 /// A login of an application. It is the same on every replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
@@ -173,6 +183,9 @@ pub struct ConnectionSecret {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
+
+/// The role that every user has. Alone, it stands for `roles: []`.
+pub const PUBLIC: &str = "public";
 
 /// The fixed database roles that grant rights. Every database has them.
 const FIXED_ROLES: [&str; 7] = [

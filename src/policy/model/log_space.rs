@@ -38,6 +38,17 @@ impl LogSpaces {
         self.0.is_empty()
     }
 
+    /// How much of its room a log uses: of its files, or together with the others of the volume. Of
+    /// those, a log counts only if it has at least half of an equal share.
+    pub fn used_percent(&self, database: &DatabaseName) -> i64 {
+        let Some(log) = self.0.get(database) else { return 0 };
+        let percent = |part: i64, whole: i64| part.saturating_mul(100) / whole.max(1);
+        let all = self.0.values().fold(0_i64, |sum, it| sum.saturating_add(it.active));
+        let counts = log.active.saturating_mul(2 * self.0.len() as i64) >= all;
+        let of_volume = if counts { percent(all, all.saturating_add(log.room)) } else { 0 };
+        of_volume.max(log.max_size.map_or(0, |most| percent(log.active, most)))
+    }
+
     /// The bytes of a database's log that wait for a copy.
     pub fn held_bytes(&self, database: &DatabaseName) -> i64 {
         self.0.get(database).filter(|it| it.waits_for_copy).map_or(0, |it| it.active)

@@ -2,15 +2,20 @@
 //! Each entry has the UID and resourceVersion of the Secret from which a password was set.
 //!
 //! A login that gets a new password appends its entry, so the last entry for a name counts.
+//!
+//! The list also remembers what the spec has given, so that Quorate takes away only that:
+//! `LOGIN@DATABASE granted`. An entry whose access was taken away has the version `revoked`.
 
-use super::LoginName;
+use super::{DatabaseName, LoginName};
 use std::{collections::BTreeMap, fmt::Write as _};
 
 /// The entry for the operator's own three logins.
 pub const OPERATOR: &str = "operator";
 pub const SEPARATOR: &str = "; ";
-/// The version of a login that has left the spec, and was disabled for that.
+/// The version of a login, or of its database, that has left the spec and was closed for that.
 pub const REVOKED: &str = "revoked";
+/// The version of a database that the spec lists for a login.
+pub const GRANTED: &str = "granted";
 
 /// The name of a login's entry. Quorate knows its logins by these names, so no login may pass for
 /// another one, or for [`OPERATOR`].
@@ -26,15 +31,28 @@ pub fn entry_name(login: &str) -> String {
     })
 }
 
-/// The login that an entry is for. `None` for [`OPERATOR`].
-pub fn login_of(entry_name: &str) -> Option<LoginName> {
-    if entry_name == OPERATOR {
-        return None;
-    }
-    let Some(hex) = entry_name.strip_prefix('#') else { return LoginName::new(entry_name).ok() };
+/// The name of the entry for a login's access to a database.
+pub fn access_name(login: &LoginName, database: &DatabaseName) -> String {
+    format!("{}@{}", entry_name(login.as_str()), entry_name(database.as_str()))
+}
+
+fn decode(name: &str) -> Option<String> {
+    let Some(hex) = name.strip_prefix('#') else { return Some(name.into()) };
     let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
     let bytes: Option<Vec<_>> = (0..hex.len()).step_by(2).map(byte).collect();
-    LoginName::new(String::from_utf8(bytes?).ok()?).ok()
+    String::from_utf8(bytes?).ok()
+}
+
+/// The login that an entry is for. `None` for [`OPERATOR`], and for access to a database.
+pub fn login_of(entry_name: &str) -> Option<LoginName> {
+    let is_login = entry_name != OPERATOR && !entry_name.contains('@');
+    LoginName::new(decode(entry_name).filter(|_| is_login)?).ok()
+}
+
+/// The reverse of [`access_name`].
+pub fn access_of(entry_name: &str) -> Option<(LoginName, DatabaseName)> {
+    let (login, database) = entry_name.split_once('@')?;
+    Some((login_of(login)?, DatabaseName::new(decode(database)?).ok()?))
 }
 
 /// The names and versions of a list, in their order.

@@ -11,7 +11,7 @@ use crate::{
     model::{
         DatabaseName, LoginName, Role,
         backup::LOGIN,
-        group::unwanted_roles,
+        group::{PUBLIC, unwanted_roles},
         name::{bracket, literal},
     },
     sql::is_hex,
@@ -196,7 +196,10 @@ pub(super) fn ensure_users(
     let batch = |(database, roles): (&DatabaseName, &Vec<String>)| {
         let mut lines = vec![user(name.as_str())];
         lines.extend(
-            roles.iter().map(|role| format!("ALTER ROLE {} ADD MEMBER {quoted};", bracket(role))),
+            roles
+                .iter()
+                .filter(|role| !role.eq_ignore_ascii_case(PUBLIC))
+                .map(|role| format!("ALTER ROLE {} ADD MEMBER {quoted};", bracket(role))),
         );
         lines.extend(unwanted_roles(roles).map(|role| {
             format!(

@@ -12,6 +12,8 @@
 //! | `role.rs` | StoreEpoch, StopEndpoint, Offline, StartEndpoint, Follow, Leave, Failover, StoreSettled, RestartEndpoint | `quorate_act` |
 //! | `fence.rs` | SetFence, SetStageFence, EndSessions, EndWriters | `quorate_admin` |
 //! | `database.rs` | CreateDatabase, AddDatabase, Checkpoint, Resume, EnsureLogin, EnsureUsers | `quorate_admin` |
+//! | `access.rs` | DisableLogin, SetAccess | `quorate_admin` |
+//! | `discarded_log.rs` | DiscardLog | `quorate_admin` |
 //! | `upload.rs` | DropUnfinishedImport | `quorate_admin` |
 //! | `managed/` | Managed | `quorate_admin`; routing as `quorate_act` |
 //! | `twin.rs` | Twin | both |
@@ -35,12 +37,14 @@
 //! | `SELECT ON master.dbo.quorate` | epoch and settled election |
 //! | `SELECT ON master.dbo.quorate_format` | the format of the instance |
 
+mod access;
 pub mod backup_history;
 pub mod backup_login;
 mod batch;
 pub(super) mod clone;
 pub mod collation;
 mod database;
+pub mod discarded_log;
 pub mod distributed;
 pub(super) mod fence;
 mod group;
@@ -78,7 +82,14 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         Step::Migrate { from, .. } => one(migration::migrate(*from, context)?),
         Step::RotateCertificate(replica) => one(setup::rotate(replica, context)),
         Step::SetPasswords { version, .. } => one(setup::own_passwords(version, context)?),
-        Step::SetPassword { login, version, .. } => one(setup::password(login, version, context)?),
+        Step::SetPassword { login, version, enables, .. } => {
+            one(setup::password(login, version, *enables, context)?)
+        }
+        Step::DisableLogin { login, .. } => one(access::disable(login, context)),
+        Step::SetAccess { login, database, allowed, .. } => {
+            Ok(access::set(login, database, *allowed, context))
+        }
+        Step::DiscardLog { database, after, .. } => Ok(discarded_log::discard(database, after)),
         Step::TrimHistory { retention_days, .. } => one(backup_history::trim(*retention_days)),
         Step::ImportPartner { partner, certificate, .. } => {
             one(setup::import(partner, certificate, context)?)

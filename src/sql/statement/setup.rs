@@ -146,6 +146,7 @@ pub(super) fn own_passwords(list: &str, context: &Context<'_>) -> Result<Batch, 
 pub(super) fn password(
     login: &LoginName,
     version: &str,
+    enables: bool,
     context: &Context<'_>,
 ) -> Result<Batch, Unbuildable> {
     let password = if login.as_str() == name::SA { context.sa } else { context.logins.get(login) };
@@ -170,9 +171,18 @@ pub(super) fn password(
         }
         lines.push(alter_password(login.as_str(), password));
     }
-    let entry = literal(&(entry + version));
-    lines.push(store_versions(&format!("ISNULL(passwords, N'') + {entry}"), &entry, context));
+    if enables {
+        let (text, quoted) = (login.literal(), login.quoted());
+        lines.push(format!("IF SUSER_ID({text}) IS NOT NULL\n    ALTER LOGIN {quoted} ENABLE;"));
+    }
+    lines.push(append_version(&entry_name(login.as_str()), version, context));
     Ok(Batch::new(RunAs::Admin, lines.join("\n")))
+}
+
+/// Appends an entry to the stored list of passwords.
+pub(super) fn append_version(name: &str, version: &str, context: &Context<'_>) -> String {
+    let entry = literal(&format!("{SEPARATOR}{name} {version}"));
+    store_versions(&format!("ISNULL(passwords, N'') + {entry}"), &entry, context)
 }
 
 fn has_other_password(login: &str, password: &Secret) -> String {

@@ -231,6 +231,7 @@ fn a_certificate_that_is_not_hexadecimal_never_reaches_an_instance() {
 #[test]
 fn the_password_of_a_login_is_set_before_its_version_is_stored() {
     let step = |login: &str| Step::SetPassword {
+        enables: false,
         replica: replica("orders-1"),
         login: LoginName::new(login).unwrap(),
         version: "u/3".into(),

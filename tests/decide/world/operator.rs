@@ -117,7 +117,7 @@ impl World {
             log_unchanged_for: self.group.failover.health_check.timeout,
             session_timeout_set: None,
             backups: Default::default(),
-            unlisted_logins: BTreeSet::new(),
+            unlisted_databases: BTreeMap::new(),
             orphaned_users: Vec::new(),
             failing: self
                 .instances

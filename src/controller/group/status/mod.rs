@@ -276,12 +276,10 @@ fn databases(
     lines
 }
 
-/// The names of the logins in the spec, and of logins that were removed from the spec but may still
-/// exist on the instances.
+/// The names of the logins in the spec.
 fn logins(observation: &Observation) -> Vec<String> {
     let listed = spec_login::desired(observation).into_iter().map(|login| login.name.to_string());
-    let unlisted = observation.unlisted_logins.iter().map(ToString::to_string);
-    listed.chain(unlisted).collect::<BTreeSet<_>>().into_iter().collect()
+    listed.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// `status.passwordVersions`. A login keeps its old version until every replica is known to have

@@ -37,15 +37,6 @@ pub fn known_databases(object: &AvailabilityGroup) -> BTreeSet<DatabaseName> {
         .collect()
 }
 
-/// Logins that the operator created for an earlier spec, and that the current spec no longer lists.
-pub fn unlisted_logins(object: &AvailabilityGroup, group: &Group) -> BTreeSet<LoginName> {
-    let known = object.status.iter().flat_map(|status| &status.logins);
-    let is_listed = |name: &LoginName| {
-        group.logins.iter().any(|login| is_same(login.name.as_str(), name.as_str()))
-    };
-    known.filter_map(|name| LoginName::new(name).ok()).filter(|name| !is_listed(name)).collect()
-}
-
 /// Since when a replica has been unreachable according to the status, in Unix seconds.
 pub fn silent_since(object: &AvailabilityGroup, name: &ReplicaName) -> Option<i64> {
     let replicas = &object.status.as_ref()?.replicas;

@@ -72,6 +72,9 @@ pub struct Election {
     /// Whether an election has to start the candidate's endpoint before FAILOVER. It is set when
     /// FAILOVER failed in this group while the endpoint was stopped.
     pub starts_endpoint_first: bool,
+    /// Whether the group was created with format 6 or later. Its databases, logins and jobs then follow
+    /// the primary unless the spec says otherwise.
+    pub follows_primary: bool,
     /// When each part of the election was done. Only messages and waiting times use it.
     pub times: Times,
     /// Whether this group or its twin leads. `None`: it has never met a twin.
@@ -199,6 +202,7 @@ impl Election {
             suspended: BTreeSet::new(),
             partial_copies: BTreeMap::new(),
             starts_endpoint_first: false,
+            follows_primary: false,
             times: Times { opened: Some(at), ..Times::default() },
             twin: None,
             cloned: None,

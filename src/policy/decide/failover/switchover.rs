@@ -7,7 +7,7 @@ use crate::{
         Election, Observation, Plan, Reason, Step,
         diagnose::{View, list},
         election::{Cause, OldPrimary},
-        maintain::{commit_quorum, databases, routing},
+        maintain::{commit_quorum, databases, routing, unlisted},
         managed::spec_login,
         observation::{EXPIRED, Request},
         pages::{self, PageDamage},
@@ -198,7 +198,17 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
         return answer(true, Reason::SwitchoverCompleted, format!("{primary} is primary already"));
     }
     let obstacle = illegal(view, request.target.as_ref());
-    if is_too_early(view, request, obstacle.as_ref()) {
+    // A database that has just joined for this request is still being seeded.
+    let is_seeding = unlisted::is_joining(view)
+        && matches!(
+            obstacle,
+            Some(
+                NoSwitchover::TargetBehind(..)
+                    | NoSwitchover::NoCandidate
+                    | NoSwitchover::BelowQuorum { .. }
+            )
+        );
+    if is_seeding || is_too_early(view, request, obstacle.as_ref()) {
         return Continue(None);
     }
     if let Some(why) = obstacle {
@@ -229,7 +239,7 @@ fn delay(view: &View<'_>, target: &ReplicaName) -> Option<PauseDelay> {
     pause::before_switchover(view, target).filter(|_| serves && !stops)
 }
 
-/// Why a request waits: clients could not log in afterwards, or would wait for long.
+/// Why a request waits: clients could not log in afterwards, would lose a database, or would wait for long.
 fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
     let target = target_of(view, request);
     if let Some(target) = target
@@ -240,6 +250,14 @@ fn awaited(view: &View<'_>, request: &Request) -> Option<(Reason, String)> {
              condition Ready of the group, or choose another replica"
         );
         return Some((Reason::LoginMissing, message));
+    }
+    if let Some(names) = list(unlisted::on_primary(view)).filter(|_| !request.immediate) {
+        let message = format!(
+            "not started: {names} is only on {}, so clients would lose it; see condition Ready of \
+             the group. {OVERRIDE}",
+            view.record.primary()
+        );
+        return Some((Reason::DatabaseNotInGroup, message));
     }
     let target = target.or_else(|| successor(view))?;
     let delay = delay(view, target).filter(|_| !request.immediate && !request.forced)?;

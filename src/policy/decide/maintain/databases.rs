@@ -1,6 +1,6 @@
 //! Databases of a group whose primary serves.
 
-use super::{partial_copies, removed, suspended};
+use super::{partial_copies, removed, suspended, unlisted};
 use crate::{
     decide::{
         Reason, Step,
@@ -13,6 +13,7 @@ use crate::{
     },
     model::{
         DatabaseName, Management, Message, Mode, ReplicaName, Role,
+        name::is_same,
         replica::{SYNCHRONIZED, SYNCHRONIZING, awaits_log},
     },
 };
@@ -94,7 +95,7 @@ pub fn unreplicated<'a>(view: &View<'a>, name: &ReplicaName) -> Vec<&'a Database
 
 /// A sentence about the databases that are still being created.
 pub fn being_added(view: &View<'_>) -> Option<String> {
-    let coming = list(coming(view, view.primary()?))?;
+    let coming = list(coming(view, view.primary()?).filter(|name| namesake(view, name).is_none()))?;
     Some(format!("creating and adding {coming}"))
 }
 
@@ -173,10 +174,11 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
         let mut members = view.observation.members();
         members.any(|(replica, ..)| view.observation.awaits_certificate(replica, &[name]))
     };
-    for name in coming(view, own) {
+    for name in coming(view, own).chain(unlisted::due(view)) {
         let (replica, database) = (primary.clone(), name.clone());
         match facts.databases.get(name) {
-            None if view.observation.known_databases.contains(name) => {}
+            None if view.observation.known_databases.contains(name)
+                || namesake(view, name).is_some() => {}
             None => steps.push(Step::CreateDatabase { replica, database }),
             Some(there)
                 if there.in_group
@@ -190,9 +192,41 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
     steps
 }
 
+/// Says that a secondary has, or may have, a database under a name that the primary would create.
+/// An empty database would hide it.
+fn namesake(view: &View<'_>, name: &DatabaseName) -> Option<Message> {
+    let observation = view.observation;
+    let is_absent = !view.primary_facts()?.databases.contains_key(name);
+    let others = observation.data_replicas().filter(|(other, _)| *other != view.record.primary());
+    others.filter(|_| is_absent).find_map(|(other, replica)| {
+        let Some(facts) = replica.facts() else {
+            let is_member = view.primary().is_some_and(|own| own.members.contains_key(other));
+            let cause =
+                format!("{name} is not created while {other}, which may have it, does not answer");
+            let remedy = format!("start {other}, or remove that replica from the spec");
+            return (is_member && observation.has_had_databases())
+                .then(|| Message::with_remedy(cause, remedy));
+        };
+        let mut online = facts.databases.iter().filter(|(_, it)| it.state == "ONLINE");
+        online.any(|(it, _)| is_same(it.as_str(), name.as_str())).then(|| {
+            Message::with_remedy(
+                format!("{name} is not created, because {other} has a database of that name"),
+                format!("to add that one, move the primary to {other}; otherwise drop it there"),
+            )
+        })
+    })
+}
+
+/// The listed databases that are not created because of a namesake.
+pub fn withheld(view: &View<'_>) -> Option<Message> {
+    coming(view, view.primary()?).find_map(|name| namesake(view, name))
+}
+
 /// The option lets every `db_owner` admit users, so it is set only for a database that needs it.
 fn allow_contained(view: &View<'_>, primary: &Facts) -> Vec<Step> {
-    let is_listed = |name| desired::managed(view.observation).any(|listed| listed == name);
+    let joining = unlisted::due(view);
+    let is_listed =
+        |name| joining.contains(&name) || desired::managed(view.observation).any(|it| it == name);
     let mut contained = primary.databases.iter().filter(|(_, facts)| facts.is_contained);
     let is_needed = contained.any(|(name, facts)| facts.in_group || is_listed(name));
     let lacking = view.observation.data_replicas().filter(|(_, replica)| {

@@ -20,4 +20,6 @@ pub(super) mod routing;
 pub mod session_timeout;
 pub mod setup;
 pub(super) mod suspended;
+pub mod unlisted;
+pub mod unused_log;
 pub mod upkeep;

@@ -1,12 +1,15 @@
 //! Brings the passwords of the Secrets to every instance. Each login has a step of its own, so a
 //! password that SQL Server refuses holds up no other login.
 
-use super::setup::as_admin;
+use super::{access, setup::as_admin};
 use crate::{
     decide::{Observation, Step},
     model::{
         LoginName, ReplicaName,
-        passwords::{OPERATOR, SEPARATOR, by_name, entries, entry_name, login_of, up_to_date},
+        name::is_same,
+        passwords::{
+            OPERATOR, REVOKED, SEPARATOR, by_name, entries, entry_name, login_of, up_to_date,
+        },
     },
 };
 use std::collections::BTreeSet;
@@ -17,36 +20,44 @@ pub fn steps(observation: &Observation) -> Vec<Step> {
     for (name, replica) in observation.wanted() {
         let Some(facts) = replica.facts() else { continue };
         let stored = facts.stored.passwords.as_deref();
-        let differs = !wanted.is_empty() && stored != Some(wanted);
-        if differs && facts.group.is_some() && as_admin(replica) {
-            steps.extend(on_instance(name, wanted, stored));
+        if !wanted.is_empty() && facts.group.is_some() && as_admin(replica) {
+            steps.extend(on_instance(observation, name, stored));
         }
     }
     steps
 }
 
-/// The operator's step rewrites the stored list without duplicates and without logins that have
-/// left the spec. It keeps the stored version of each login, which only that login's step changes.
-fn on_instance(replica: &ReplicaName, wanted: &str, stored: Option<&str>) -> Vec<Step> {
-    let stored_versions = by_name(stored);
+/// The operator's step rewrites the stored list without duplicates. It keeps the stored version of
+/// each login, which only that login's steps change.
+fn on_instance(
+    observation: &Observation,
+    replica: &ReplicaName,
+    stored: Option<&str>,
+) -> Vec<Step> {
+    let (wanted, stored_versions) = (observation.passwords.as_str(), by_name(stored));
     let mut list = Vec::new();
     let mut of_logins = Vec::new();
     for (name, version) in entries(wanted) {
-        let stored_version = stored_versions.get(name).copied();
+        // A login that is spelled in another case is the same one.
+        let alike = || stored_versions.iter().find(|(it, _)| is_same(it, name)).map(|(_, it)| it);
+        let stored_version = stored_versions.get(name).or_else(alike).copied();
         let kept = if name == OPERATOR { Some(version) } else { stored_version };
         list.extend(kept.map(|kept| format!("{name} {kept}")));
         if stored_version != Some(version)
             && let Some(login) = login_of(name)
         {
-            let version = version.into();
-            of_logins.push(Step::SetPassword { replica: replica.clone(), login, version });
+            let (version, enables) = (version.into(), stored_version == Some(REVOKED));
+            of_logins.push(Step::SetPassword { replica: replica.clone(), login, version, enables });
         }
     }
+    let others = access::remembered(observation, &stored_versions, &by_name(Some(wanted)));
+    list.extend(others.iter().map(|(name, version)| format!("{name} {version}")));
     let list = list.join(SEPARATOR);
     let mut steps = Vec::new();
     if stored != Some(&list) {
         steps.push(Step::SetPasswords { replica: replica.clone(), version: list });
     }
+    steps.extend(access::steps(observation, replica, &stored_versions));
     steps.extend(of_logins);
     steps
 }

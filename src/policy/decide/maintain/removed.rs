@@ -1,5 +1,4 @@
-//! Databases that a person has taken out of the group or has never put into it, and the copies of
-//! replicas that were removed.
+//! Databases that a person has taken out of the group, and the copies of replicas that were removed.
 //!
 //! REMOVE DATABASE leaves RESTORING copies on the secondaries. They refuse seeding, and with a
 //! commit quorum a database without copies can be neither written nor read. So it stays outside
@@ -8,8 +7,7 @@
 use crate::{
     decide::{
         Election, Observation, Step,
-        backup::{restore, upload::UNFINISHED},
-        desired,
+        backup::restore,
         diagnose::{View, follows, list},
         observation::{Replica, Work},
         proof::{Successor, superseded},
@@ -206,28 +204,4 @@ pub fn steps(view: &View<'_>) -> Vec<Step> {
         }
     }
     steps
-}
-
-/// A sentence about databases that neither the group nor the spec has.
-pub fn unprotected(view: &View<'_>) -> Option<Message> {
-    let observation = view.observation;
-    let all = observation.members().flat_map(|(replica, facts, group)| {
-        let is_listed = |name: &DatabaseName| {
-            group.databases.contains_key(name)
-                || name.as_str() == UNFINISHED
-                || desired::databases(observation).iter().any(|(listed, _)| *listed == name)
-        };
-        let alone = facts.databases.iter().filter(move |(name, database)| {
-            !database.in_group && database.state == "ONLINE" && !is_listed(name)
-        });
-        alone.map(move |(name, _)| format!("{name} on {replica}"))
-    });
-    Some(Message::with_remedy(
-        format!(
-            "these databases are not in the group and have no replicas, failover or backups: {}",
-            list(all.take(10))?
-        ),
-        "list them in spec.databases while their instance is primary, with management Ignore if \
-         intended",
-    ))
 }

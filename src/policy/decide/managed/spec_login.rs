@@ -148,10 +148,8 @@ fn lacking_access<'a>(
 ) -> impl Iterator<Item = &'a DatabaseName> {
     unlike_users(on_primary, login).filter(|database| {
         let roles = login.databases.get(*database).into_iter().flatten();
-        user(on_primary, database, login.name.as_str()).is_none_or(|user| {
-            let has = |role: &String| user.roles.iter().any(|held| held.eq_ignore_ascii_case(role));
-            !roles.into_iter().all(has)
-        })
+        user(on_primary, database, login.name.as_str())
+            .is_none_or(|user| !roles.into_iter().all(|role| user.has_role(role)))
     })
 }
 
@@ -218,7 +216,7 @@ fn user_state(on_primary: &Facts, login: &Login, database: &DatabaseName) -> Opt
         return (facts.state == "ONLINE").then_some(UserState::NotRead);
     };
     let is_right = users.get(login.name.as_str()).is_some_and(|user| {
-        let has = |role: &str| user.roles.iter().any(|held| held.eq_ignore_ascii_case(role));
+        let has = |role: &str| user.has_role(role);
         user.sid == *sid && roles.iter().all(|role| has(role)) && !unwanted_roles(roles).any(has)
     });
     let is_right = is_right || owns(on_primary, login, database);

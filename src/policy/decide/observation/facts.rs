@@ -301,6 +301,13 @@ pub struct DatabaseUser {
     pub roles: BTreeSet<String>,
 }
 
+impl DatabaseUser {
+    pub fn has_role(&self, role: &str) -> bool {
+        let held = self.roles.iter().map(String::as_str);
+        held.chain([crate::model::group::PUBLIC]).any(|held| held.eq_ignore_ascii_case(role))
+    }
+}
+
 impl Facts {
     /// A row that is missing in `sys.availability_groups` does not prove that by itself.
     pub fn is_in_no_group(&self) -> bool {

@@ -72,10 +72,9 @@ pub struct Observation {
     /// The ids in the group that the status has for them.
     #[serde(default)]
     pub database_ids: BTreeMap<DatabaseName, String>,
-    /// Logins that were taken out of the spec and still exist. `status.logins` remembers their
-    /// names.
-    #[serde(default)]
-    pub unlisted_logins: BTreeSet<LoginName>,
+    /// The databases on the primary that neither the group nor the spec has.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unlisted_databases: BTreeMap<DatabaseName, UnlistedDatabase>,
     /// Users in the primary's databases that fit no login.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub orphaned_users: Vec<OrphanedUser>,
@@ -198,6 +197,19 @@ pub struct Observation {
     pub refresh: Option<String>,
 }
 
+/// An online database on the primary that may join the group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnlistedDatabase {
+    /// For how long this operator has seen it.
+    pub seen_for: Duration,
+    /// The size of its files. `None`: SQL Server does not say.
+    pub bytes: Option<i64>,
+    /// Whether every user may open and write it, and it stays open.
+    pub is_open: bool,
+    pub is_snapshot: bool,
+    pub is_encrypted: bool,
+}
+
 /// The commits of clients in a retired group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LateCommits {
@@ -225,15 +237,27 @@ pub struct QuorumRefused {
 
 /// When the log of a database was last backed up. The database itself stores this, whichever
 /// replica took the backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogBackup {
     /// Seconds since 1970, UTC. `None`: never.
     pub last: Option<i64>,
-    /// When the database was created, or copied to this instance. Seconds since 1970.
-    pub created: i64,
     /// The time on the clock of the instance when it reported this. That clock may differ from the
     /// operator's.
     pub read: i64,
+    /// How much of its room the log uses that cannot be reused yet.
+    #[serde(default)]
+    pub used_percent: i64,
+    /// It is read only where a decision needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chain: Option<LogChain>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogChain {
+    /// The LSN at which the last log backup ends.
+    pub end: String,
+    /// Where Quorate's last backup to `NUL` ended.
+    pub mark: Option<String>,
 }
 
 /// A step that has failed every time since it was first tried.
@@ -400,7 +424,7 @@ impl Observation {
             record: None,
             database_ids: BTreeMap::new(),
             known_databases: BTreeSet::new(),
-            unlisted_logins: BTreeSet::new(),
+            unlisted_databases: BTreeMap::new(),
             orphaned_users: Vec::new(),
             replicas: BTreeMap::new(),
             log_backups: None,

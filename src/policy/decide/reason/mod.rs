@@ -311,15 +311,17 @@ reasons! {
         "An availability database is missing from the primary.",
         "Never re-creates it.",
         "Restore it on the primary, or remove it from `spec.databases`.";
+    DatabaseNotInGroup: Stalled [Announced],
+        "A database exists on one instance only, and does not join the group by itself.",
+        "Holds planned switchovers, updates and upgrades, and creates no empty database of that \
+         name. An unplanned failover leaves it behind.",
+        "List it in `spec.databases`, with `management: Ignore` if it is to stay outside, or drop \
+         it.";
     DatabaseRemoved: Stalled [Announced, Unsynchronized],
         "A database in the spec was manually removed from the group. Secondaries still have \
          copies.",
         "Leaves it out, so you can use or restore it.",
         "Run ADD DATABASE on the primary when done, or remove it from `spec.databases`.";
-    DatabaseNotInGroup: Warning [],
-        "A database exists on one instance only, and the spec does not list it.",
-        "Nothing. It does not fail over and is not backed up.",
-        "List it in `spec.databases`, with `management: Ignore` if this is intended.";
     StatementRefused: Note [],
         "SQL Server has refused a statement. The event has the statement, without its values.",
         "Goes on as the conditions say. They also report a refusal that lasts.";
@@ -612,10 +614,6 @@ reasons! {
         "A replica's name is longer than the documented 15 characters. Agent does not start then.",
         "Continues.",
         "Choose a shorter name for a new group.";
-    LogBackupOverdue: Warning [],
-        "A database has had no log backup for a day.",
-        "Nothing: the group has no `spec.backup`.",
-        "Set `spec.backup` or take log backups yourself, or the log keeps growing.";
     HistoryNotTrimmed: Warning [],
         "Deleting old entries of Quorate's backups from `msdb` is refused, or keeps timing out.",
         "Retries every hour. Backups are not affected.",
@@ -626,14 +624,14 @@ reasons! {
         "Nothing: changing the owner would drop their permissions.",
         "Transfer them to `dbo` with `ALTER AUTHORIZATION`, regrant their permissions, and `DROP \
          USER`.";
+    LogBackupOverdue: Warning [],
+        "Another tool has backed up the log of a database, but not for a day.",
+        "Keeps the log, because freeing it would break that tool's chain of backups.",
+        "Repair those backups, or set `spec.backup`.";
     UserWithoutLogin: Warning [],
         "A database has a user, or came with an owner, whose SID no login has.",
         "Nothing: a login of the same name may be somebody else's.",
         "Run the statement in the message.";
-    UnlistedLogin: Warning [],
-        "A login removed from `spec.logins` still exists, with all its permissions.",
-        "Nothing: it may own objects or be in use.",
-        "`DROP LOGIN` on every replica, or put the login back into the spec.";
     StepFails: Warning [],
         "A SQL Server or Kubernetes operation has kept failing for 30 s.",
         "Keeps retrying. The group is available but not Ready, because part of the spec is not \
@@ -702,6 +700,11 @@ reasons! {
         "A user has a fixed database role that the spec does not list.",
         "Revokes the role.",
         "To restore it, list it in `spec.logins[].databases[].roles`.";
+    AccessRevoked: Note [],
+        "A login, or a database of a login, was removed from `spec.logins`.",
+        "Disables the login, or denies CONNECT in that database, and ends the sessions. Drops \
+         nothing.",
+        "To give the access back, list it again.";
     AccessGranted: Note [],
         "A login, user or role membership of `spec.logins` is new, or somebody has removed it.",
         "Creates it.",

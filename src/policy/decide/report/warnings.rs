@@ -4,20 +4,17 @@ use crate::{
     decide::{
         Reason,
         backup::import,
-        desired,
         diagnose::{View, list, utc},
         distributed::RUNNER,
         growth,
-        maintain::{geo_link, held_log, migration, removed, routing},
+        maintain::{geo_link, held_log, migration, routing, unlisted, unused_log},
         managed::{self, spec_login},
         observation::Failing,
         progress,
         rollout::{configuration, sidecars},
         twin,
     },
-    model::{
-        Group, LoginName, Message, group::agent_needs_short_name, name::MAX_SERVER_NAME_LENGTH,
-    },
+    model::{Group, Message, group::agent_needs_short_name, name::MAX_SERVER_NAME_LENGTH},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -81,16 +78,15 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, Message)> {
     warn(Reason::TimeZonesDiffer, twin::objects::other_time_zone(view.observation));
     warn(Reason::NewerFormat, migration::warning(view.observation));
     warn(Reason::CertificateEnds, certificate_ends(view));
-    warn(Reason::DatabaseNotInGroup, removed::unprotected(view));
+    warn(Reason::DatabaseNotInGroup, unlisted::warning(view));
     warn(Reason::DelayedDurability, delayed_durability(view));
     warn(Reason::VolumeNearlyFull, nearly_full(view));
     warn(Reason::RedoBlocked, progress::blocked_redo(view.observation));
     warn(Reason::SecondariesLag, progress::readers_locked_out(view));
     warn(Reason::SeedingLacksRoom, held_log::lacks_room(view));
     warn(Reason::VolumePending, view.observation.pending_volume.clone().map(Message::from));
-    warn(Reason::LogBackupOverdue, overdue(view));
+    warn(Reason::LogBackupOverdue, unused_log::overdue(view));
     warn(Reason::HistoryNotTrimmed, untrimmed(view));
-    warn(Reason::UnlistedLogin, unlisted(&view.observation.unlisted_logins));
     warn(Reason::ScriptUserLeft, script_users(view));
     warn(Reason::UserWithoutLogin, super::orphans::in_words(&view.observation.orphaned_users));
     warn(Reason::PasswordHasLineEnd, odd_passwords(view));
@@ -174,17 +170,6 @@ fn certificate_ends(view: &View<'_>) -> Option<Message> {
     let cause =
         format!("the certificate of {name} is valid until {ends}, after which connections fail");
     expires_soon.then(|| Message::with_remedy(cause, remedy))
-}
-
-/// A sentence about logins that the spec no longer lists.
-fn unlisted(logins: &BTreeSet<LoginName>) -> Option<Message> {
-    Some(Message::with_remedy(
-        format!(
-            "spec.logins no longer lists {}, which can still connect with unchanged permissions",
-            list(logins)?
-        ),
-        format!("DROP LOGIN {} on every replica", logins.first()?.quoted()),
-    ))
 }
 
 fn script_users(view: &View<'_>) -> Option<Message> {
@@ -285,31 +270,3 @@ const REMEDIES: [(i32, &str); 3] = [
          = N'NUL'",
     ),
 ];
-
-/// Log backups are usually taken every few minutes or hours. If there was none for a whole day,
-/// probably none are set up. Then the log grows without end, and the database cannot be restored to
-/// a chosen point in time.
-const MAX_LOG_BACKUP_AGE_SECONDS: i64 = 24 * 3_600;
-
-/// A sentence about managed databases whose last log backup is too old. A database without a log
-/// backup counts from its creation: the first backup that the operator takes is a full backup to
-/// nowhere.
-fn overdue(view: &View<'_>) -> Option<Message> {
-    let backups = view.observation.log_backups.as_ref()?;
-    let overdue = list(desired::managed(view.observation).filter_map(|name| {
-        let backup = backups.get(name)?;
-        let since = backup.last.unwrap_or(backup.created);
-        let words = match backup.last {
-            Some(last) => format!("{name} (last one at {})", utc(last)),
-            None => format!("{name} (never; created {})", utc(backup.created)),
-        };
-        (backup.read - since > MAX_LOG_BACKUP_AGE_SECONDS).then_some(words)
-    }))?;
-    Some(Message::with_remedy(
-        format!(
-            "no log backup for more than 24 h: {overdue}; without BACKUP LOG, the log keeps \
-             growing and a restore ends at the last full backup"
-        ),
-        "set spec.backup",
-    ))
-}

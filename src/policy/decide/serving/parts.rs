@@ -12,7 +12,7 @@ use crate::{
             commit_quorum, databases, fence, geo_link, held_log,
             housekeeping::{self, is_stored, store_settled},
             membership, old_links, partial_copies, passwords, rejoin, removed, requirements,
-            routing, session_timeout, setup, suspended,
+            routing, session_timeout, setup, suspended, unlisted, unused_log,
         },
         managed::{self, spec_login},
         only_copies,
@@ -51,6 +51,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),
+    (Runs::WithSpec, |view, _| PartPlan::default().retries(unused_log::steps(view))),
     (Runs::WithSpec, logins),
     (Runs::WithSpec, |view, _| PartPlan::work(managed::steps(view))),
     (Runs::Always, existing_databases),
@@ -148,11 +149,10 @@ fn certificates(view: &View<'_>, _: &mut Election) -> PartPlan {
 }
 
 fn new_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
-    PartPlan::work(databases::steps(view)).waits_as(
-        Concern::Copies,
-        Reason::Seeding,
-        databases::being_added(view),
-    )
+    PartPlan::work(databases::steps(view))
+        .waits_as(Concern::Copies, Reason::Seeding, databases::being_added(view))
+        .waits_as(Concern::Outside, Reason::DatabaseNotInGroup, databases::withheld(view))
+        .waits(Concern::Outside, unlisted::problem(view))
 }
 
 /// The logins of the spec.

@@ -84,9 +84,12 @@ impl PlanStep for Step {
             Self::CreateDatabase { database, .. }
             | Self::AddDatabase { database, .. }
             | Self::Checkpoint { database, .. } => (format!("database {database}"), Needs::Nothing),
+            Self::DiscardLog { database, .. } => (format!("log of {database}"), Needs::Nothing),
             Self::DropUnfinishedImport { .. } => ("unfinished import".into(), Needs::Nothing),
             Self::EnsureLogin { login, .. }
             | Self::EnsureUsers { login, .. }
+            | Self::DisableLogin { login, .. }
+            | Self::SetAccess { login, .. }
             | Self::SetPassword { login, .. } => (format!("login {login}"), Needs::Nothing),
             Self::WriteConnectionSecret(name) | Self::DeleteConnectionSecret(name) => {
                 (format!("Secret {name}"), Needs::Nothing)

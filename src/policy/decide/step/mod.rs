@@ -63,7 +63,19 @@ pub enum Step {
     },
     /// Set the password of `sa` or of an application's login, and add the version of its Secret to
     /// the stored list.
-    SetPassword { replica: ReplicaName, login: LoginName, version: String },
+    SetPassword {
+        replica: ReplicaName,
+        login: LoginName,
+        version: String,
+        /// Whether the login was disabled when it left the spec, and is back.
+        enables: bool,
+    },
+    /// Disables a login that has left the spec, ends its sessions, and notes that in the list.
+    DisableLogin { replica: ReplicaName, login: LoginName },
+    /// `GRANT` or `DENY CONNECT` for the user of a login, on the primary. It is noted in the list.
+    SetAccess { replica: ReplicaName, login: LoginName, database: DatabaseName, allowed: bool },
+    /// `BACKUP LOG` to `NUL`, unless somebody has backed the log up since it ended at `after`.
+    DiscardLog { replica: ReplicaName, database: DatabaseName, after: String },
     /// Import the public certificate of another replica (DER, lower-case hex), create a login for
     /// it, and let it connect to the endpoint.
     ImportPartner { replica: ReplicaName, partner: ReplicaName, certificate: String },
@@ -397,6 +409,9 @@ impl Step {
             | Self::SetSeeding { primary, .. } => Some(primary),
             Self::SetPasswords { replica, .. }
             | Self::SetPassword { replica, .. }
+            | Self::DisableLogin { replica, .. }
+            | Self::SetAccess { replica, .. }
+            | Self::DiscardLog { replica, .. }
             | Self::TrimHistory { replica, .. }
             | Self::Migrate { replica, .. }
             | Self::ImportPartner { replica, .. }

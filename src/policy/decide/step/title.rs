@@ -17,6 +17,11 @@ impl Step {
             Self::SetPassword { login, .. } => &format!("setting the password of login {login}"),
             Self::WriteConnectionSecret(name) => &format!("writing connection Secret {name}"),
             Self::DeleteConnectionSecret(name) => &format!("deleting connection Secret {name}"),
+            Self::DisableLogin { login, .. } => &format!("disabling login {login}"),
+            Self::SetAccess { login, database, .. } => {
+                &format!("changing the access of login {login} to {database}")
+            }
+            Self::DiscardLog { database, .. } => &format!("freeing the log of {database}"),
             Self::TrimHistory { .. } => "deleting old backup history from msdb",
             Self::ResizeClaims(_) => "expanding its volumes",
             Self::RetryPods(Workload::Replicas(mode)) => {
