@@ -15,7 +15,8 @@ spec:
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
   twin: {card: orders-v2-west-card, firstLeader: orders-v2-east}   # firstLeader: the stage in the region where production leads
-  services: {twin: {type: LoadBalancer}}
+  # The addresses of the other region. Also add the annotation by which your cloud keeps this address private.
+  services: {twin: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8]}}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -12,8 +12,8 @@ spec:
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
   twin: {card: orders-west-card, firstLeader: orders-east}
-  # Add the annotation by which your cloud keeps this address private.
-  services: {twin: {type: LoadBalancer}}
+  # The addresses of the other region. Also add the annotation by which your cloud keeps this address private.
+  services: {twin: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8]}}
 ---
 apiVersion: quorate.dev/v1alpha1
 kind: AvailabilityGroup
@@ -28,5 +28,5 @@ spec:
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
   twin: {card: orders-east-card, firstLeader: orders-east}
-  # Add the annotation by which your cloud keeps this address private.
-  services: {twin: {type: LoadBalancer}}
+  # The addresses of the other region. Also add the annotation by which your cloud keeps this address private.
+  services: {twin: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8]}}

@@ -59,7 +59,10 @@ pub fn write(
             "databases": databases(source, group, findings),
             "storage": {"size": storage(source, group, findings)},
             "resources": resources(source, findings),
-            "pod": time_zone.map(|it| json!({"env": [{"name": "TZ", "value": it}]})),
+            "pod": {
+                "requireSpread": true,
+                "env": time_zone.map(|it| json!([{"name": "TZ", "value": it}])),
+            },
             "configuration": {"sqlagent.enabled": true},
             "serverObjects": {
                 "logins": "Synchronize",

@@ -36,18 +36,18 @@ impl Address<'_> {
         };
         format!(
             "jdbc:sqlserver://{server};databaseName={};loginTimeout=15;queryTimeout=25;\
-             socketTimeout=30000{}",
+             socketTimeout=30000;encrypt=true{}",
             braced(self.database),
-            self.rest(["hostNameInCertificate", "encrypt=true;user", "password"], braced)
+            self.rest(["hostNameInCertificate", "user", "password"], braced)
         )
     }
 
     pub fn dotnet(&self) -> String {
         format!(
-            "Server={};Database={};Connect Timeout=15;Command Timeout=25;ConnectRetryCount=3{}",
+            "Server={};Database={};Connect Timeout=15;Command Timeout=25;ConnectRetryCount=3;Encrypt=True{}",
             self.server(','),
             quoted(self.database),
-            self.rest(["Host Name In Certificate", "Encrypt=True;User ID", "Password"], quoted)
+            self.rest(["Host Name In Certificate", "User ID", "Password"], quoted)
         )
     }
 

@@ -286,7 +286,7 @@ fn stage_of(
 }
 
 fn secondary_max_lag(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> Option<Duration> {
-    let seconds = spec.secondary_max_lag_seconds?;
+    let seconds = spec.secondary_max_lag_seconds.unwrap_or(300);
     let why = "must be at least 30, because the lag is read that seldom";
     validator.require(seconds >= 30, "spec.secondaryMaxLagSeconds", why, "raise it, or remove it");
     Some(Duration::from_secs(seconds.unsigned_abs().into()))

@@ -288,7 +288,7 @@ pub struct AvailabilityGroupSpec {
     #[schemars(with = "Option<Scalar>", extend("enum" = ["All", "ReadIntentOnly", "No", false]))]
     pub secondary_connections: Option<SecondaryConnections>,
     /// Service `-ro` leaves out a secondary whose redo is more than so many seconds behind: at least
-    /// 30. If all are, it has no endpoint. Default: no limit.
+    /// 30. If all are, it leads to the primary. Default: 300.
     #[schemars(range(min = 30))]
     pub secondary_max_lag_seconds: Option<i32>,
     /// Automatic failover settings.

@@ -120,6 +120,8 @@ pub struct WatchedService {
     pub address: Option<String>,
     /// Whether it asks for a load balancer and has none.
     pub waits: bool,
+    /// Whether it is a load balancer without source ranges.
+    pub is_open: bool,
 }
 
 impl WatchedService {
@@ -144,6 +146,7 @@ impl WatchedService {
                 .and_then(|it| GroupName::new(it).ok()),
             previous_group: service.annotations().get(PREVIOUS_GROUP).cloned(),
             pod: selector(resources::POD_NAME).cloned(),
+            is_open: is_balanced && spec.is_some_and(|it| it.load_balancer_source_ranges.is_none()),
             selects_readers: selector(resources::READABLE).is_some(),
             waits: is_balanced && ingress.is_none(),
             owned: Owned::new(service),

@@ -11,7 +11,10 @@ use crate::{
     model::{Group, GroupName, ReplicaName, Writers},
     resources,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// At most so many `Backup` objects of a group get an answer at a time.
 const MAX_REQUESTS: usize = 20;
@@ -33,6 +36,8 @@ pub struct Snapshot {
     pub traffic_name: Option<GroupName>,
     /// The `-rw` of that name.
     traffic_read_write: Option<Arc<WatchedService>>,
+    /// The load balancers that admit every address.
+    open_balancers: BTreeSet<String>,
     /// The oldest unfinished `Failover` that asks for a primary.
     pub request: Option<Failover>,
     /// The oldest one that asks for another leader of the twins. A forced one comes first.
@@ -73,6 +78,10 @@ impl Snapshot {
                 .is_some_and(|service| service.database.is_some() && !is_own(service)),
             traffic_name,
             traffic_read_write,
+            open_balancers: (crate::decide::balancers::services(group).into_iter())
+                .map(|(_, name)| name)
+                .filter(|name| service(name.clone()).is_some_and(|found| found.is_open))
+                .collect(),
             pods: named.collect(),
             read_write,
             read_only: service(resources::read_only_service(group)),
@@ -121,6 +130,7 @@ impl Snapshot {
                 .filter(|service| service.waits)
                 .map(|service| service.name.clone())
                 .collect(),
+            open_balancers: self.open_balancers.clone(),
             roles: self.of_pods(|pod| pod.role.clone()),
             readable: self.of_pods(|pod| pod.readable.then_some(())).into_keys().collect(),
         }

@@ -97,6 +97,9 @@ pub fn managed(observation: &Observation) -> impl Iterator<Item = &DatabaseName>
 /// What the Kubernetes objects are built from.
 pub fn for_objects(observation: &Observation) -> Cow<'_, Group> {
     let mut group = Cow::Borrowed(&observation.group);
+    if super::balancers::are_closed(observation) {
+        super::balancers::close(observation, group.to_mut());
+    }
     if observation.twin.is_ignored {
         group.to_mut().twin = None;
     }

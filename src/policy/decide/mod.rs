@@ -2,6 +2,7 @@
 //! and why.
 
 pub mod backup;
+pub mod balancers;
 mod bootstrap;
 pub mod clone;
 mod common_parts;

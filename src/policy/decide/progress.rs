@@ -69,11 +69,10 @@ pub fn blocked_redo(observation: &Observation) -> Option<Message> {
 pub fn readers_locked_out(view: &View<'_>) -> Option<Message> {
     let observation = view.observation;
     let limit = observation.group.secondary_max_lag?.as_secs();
-    let is_known = observation.progress.primary.is_some() && observation.routed.readable.is_empty();
-    let stale = view.synchronized_secondaries().filter(|name| is_known && is_too_stale(view, name));
+    let names = list(super::maintain::housekeeping::lagging_readers(view))?;
     Some(Message::with_remedy(
-        format!("Service -ro has no endpoint, because {} lag by more than {limit} s", list(stale)?),
-        "send readers to -rw, or raise spec.secondaryMaxLagSeconds",
+        format!("Service -ro leads to the primary, because {names} lag by more than {limit} s"),
+        "end what slows their redo, or raise spec.secondaryMaxLagSeconds",
     ))
 }
 

@@ -61,10 +61,30 @@ fn silent_label(view: &View<'_>, name: &ReplicaName, before: &str) -> String {
     if stays { before } else { UNKNOWN }.into()
 }
 
-/// Whether Service `-ro` may select a replica. It has to be a readable secondary of a settled
-/// primary, with every database synchronized. In a group that follows its twin, SQL Server calls
-/// every copy SYNCHRONIZING.
+/// Whether Service `-ro` may select a replica.
 fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
+    match name == view.record.primary() {
+        true => !lagging_readers(view).is_empty(),
+        false => could_be_read(view, name) && !progress::is_too_stale(view, name),
+    }
+}
+
+/// The secondaries in whose place the primary serves readers, because all of them lag. During an
+/// upgrade, `-rw` may select the readers, too, and must not reach the fenced primary.
+pub fn lagging_readers<'a>(view: &View<'a>) -> Vec<&'a ReplicaName> {
+    let observation = view.observation;
+    let all: Vec<_> =
+        observation.replicas.keys().filter(|name| could_be_read(view, name)).collect();
+    let is_due = observation.upgrade.is_none()
+        && observation.progress.primary.is_some()
+        && view.primary_serves()
+        && all.iter().all(|name| progress::is_too_stale(view, name));
+    if is_due { all } else { vec![] }
+}
+
+/// Whether a replica is a readable secondary of a settled primary, with every database synchronized.
+/// In a group that follows its twin, SQL Server calls every copy SYNCHRONIZING.
+fn could_be_read(view: &View<'_>, name: &ReplicaName) -> bool {
     let Some(group) = view.member(name) else { return false };
     let allowed = view.primary().and_then(|own| own.members.get(name)?.connections);
     let follows =
@@ -80,7 +100,6 @@ fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
         && view.is_following(name)
         && !view.is_leaving(name)
         && !is_newer(view, name)
-        && !progress::is_too_stale(view, name)
         && !versions::is_replaced(view.observation)
         && !group.databases.is_empty()
         && synchronized

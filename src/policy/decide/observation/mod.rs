@@ -354,6 +354,9 @@ pub struct Routed {
     /// Services of type LoadBalancer that have no address yet.
     #[serde(default)]
     pub without_address: BTreeSet<String>,
+    /// Services of type LoadBalancer without source ranges.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub open_balancers: BTreeSet<String>,
     /// Where `-rw` leads.
     #[serde(default)]
     pub writers: Writers,

@@ -577,8 +577,8 @@ reasons! {
         "Give the log more room, or end what keeps it, and back up the log.";
     SecondariesLag: Warning [],
         "Every readable secondary lags by more than `secondaryMaxLagSeconds`.",
-        "Leaves Service `-ro` without an endpoint.",
-        "Send readers to `-rw`, or raise the limit.";
+        "Leads Service `-ro` to the primary.",
+        "End what slows their redo, or raise the limit.";
     LogNotTruncated: Warning [],
         "A log takes over a tenth of its volume, and waits for a backup, a replica or a \
          transaction. Checked with `maxSize`, or if a volume is 80% full.",
@@ -642,6 +642,14 @@ reasons! {
          `ReadOnlyRouting`: the primary does not redirect readers.",
         "Retries.",
         "Fix the webhook or policy, or exempt the group's namespace. For readers, use `-ro`.";
+    NoSourceRanges: Stalled [Announced],
+        "A new LoadBalancer Service has no `loadBalancerSourceRanges`, and is not internal.",
+        "Admits nobody to that load balancer. In-cluster clients can connect.",
+        "List the clients' address ranges. `0.0.0.0/0` admits all.";
+    OpenToAll: Warning [],
+        "A LoadBalancer Service from an earlier version of Quorate admits every address.",
+        "Leaves it open, because it may have clients.",
+        "Set `loadBalancerSourceRanges`.";
     NoAddress: Note [],
         "A LoadBalancer Service has no address yet.",
         "Waits. In-cluster clients can connect.",

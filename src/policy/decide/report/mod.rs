@@ -179,10 +179,18 @@ fn conditions(
     let risk = volumes::risk(view.observation).filter(|_| rests);
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
     let full = held_log::full(view).filter(|_| rests).map(|why| (Reason::LogFull, why));
+    let closed = crate::decide::balancers::in_words(view.observation, false)
+        .filter(|_| {
+            is_well
+                || crate::decide::twin::is_involved(view.observation)
+                    && available.status == Some(true)
+        })
+        .map(|why| (Reason::NoSourceRanges, why));
     let (reason, why) = not_routed
         .or(full)
         .or(risk)
         .or(fails)
+        .or(closed)
         .or_else(|| readiness::awaited(view).filter(|_| is_well))
         .unwrap_or_else(|| (plan.reason, plan.message.clone()));
     let stalled = [plan.reason, reason].iter().any(|reason| reason.severity() == Severity::Stalled);

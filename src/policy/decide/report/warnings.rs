@@ -92,6 +92,7 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, Message)> {
     warn(Reason::PasswordHasLineEnd, odd_passwords(view));
     warn(Reason::StepFails, failing(&view.observation.failing));
     warn(Reason::LoginsDiffer, spec_login::first(view, Reason::LoginsDiffer));
+    warn(Reason::OpenToAll, crate::decide::balancers::in_words(view.observation, true));
     warn(Reason::NotRouted, routing::not_routed(view));
     if let Some((kind, why)) = view.observation.unwatched.first_key_value() {
         let message = Message::with_remedy(

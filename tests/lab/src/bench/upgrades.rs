@@ -122,7 +122,7 @@ fn deploy(clusters: &[Layout], version: u16, variant: &Variant) -> Result<()> {
         let mut spec = json!({
             "acceptEula": true, "image": images::STANDIN, "edition": "Developer", "synchronous": {"replicas": 3},
             "storage": {"size": "20Gi"}, "resources": {"requests": {"cpu": "50m", "memory": "4Gi"}, "limits": {"memory": "4Gi"}},
-            "services": twin.is_some().then(|| json!({"twin": {"type": "LoadBalancer"}})), "twin": twin,
+            "services": twin.is_some().then(|| json!({"twin": {"type": "LoadBalancer", "loadBalancerSourceRanges": ["0.0.0.0/0"]}})), "twin": twin,
             "databases": (version == 0).then(|| json!([{"name": "orders"}])), "logins": (version == 0).then_some([owner]),
         });
         if let Some(fields) = spec.as_object_mut() {
