@@ -159,7 +159,7 @@ async fn refuse_living_line(before: &Backups<'_>, done: &JobResult) -> BackupRes
     Err(BackupError::with_remedy(
         BackupFault::SeveralLines,
         format!("a group of this name and namespace still writes backups into line {}", line.name),
-        format!(
+        &format!(
             "stop that group; to run a copy beside it, set restoreFrom.line to \"{}\"",
             line.name
         ),

@@ -13,7 +13,6 @@ use crate::{
         v1alpha1::{
             AvailabilityGroupSpec,
             availability_group::{Database, StageOf},
-            backup::RestoreFrom,
             pods::DeletionPolicy,
         },
     },

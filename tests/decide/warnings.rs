@@ -6,7 +6,7 @@ use quorate_policy::model::{Message, condition::ConditionType};
 use quorate_policy::{
     decide::{
         self, Observation, Reason,
-        observation::{Failing, LogBackup, Probe},
+        observation::{Failing, LogBackup, LogChain, Probe},
         report,
     },
     model::{DatabaseName, Management, SequenceNumber},
@@ -26,34 +26,39 @@ fn overdue(observation: &Observation) -> Option<Message> {
         .map(|(_, message)| message)
 }
 
-fn observation(last: Option<i64>, created: i64) -> Observation {
+/// The log's last backup ends at LSN 7.
+fn observation(last: Option<i64>, mark: Option<&str>, used_percent: i64) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let backups = [(DatabaseName::new("orders").unwrap(), LogBackup { last, created, read: NOW })];
+    let chain = Some(LogChain { end: "7".into(), mark: mark.map(Into::into) });
+    let backup = LogBackup { last, read: NOW, used_percent, chain };
+    let backups = [(DatabaseName::new("orders").unwrap(), backup)];
     Observation { log_backups: Some(backups.into()), ..world.observe() }
 }
 
 #[test]
-fn a_log_backup_is_overdue_after_a_day_counted_from_creation_when_there_was_none() {
-    let table = [
-        (Some(NOW - HOUR), 0, None),
-        (Some(NOW - 24 * HOUR), 0, None),
-        (Some(NOW - 24 * HOUR - 1), 0, Some("orders (last one at ")),
-        (Some(NOW + HOUR), 0, None),
-        (None, NOW - 23 * HOUR, None),
-        (None, NOW - 25 * HOUR, Some("orders (never; created ")),
-    ];
-    for (last, created, expected) in table {
-        let found = overdue(&observation(last, created));
-        match expected {
-            None => assert_eq!(found, None, "{last:?} {created}"),
-            Some(words) => {
-                assert!(
-                    found.as_ref().is_some_and(|found| found.to_string().contains(words)),
-                    "{found:?}"
-                )
-            }
-        }
+fn a_large_log_is_discarded_unless_another_tool_backs_it_up_and_that_is_watched() {
+    let (recent, old) = (Some(NOW - HOUR), Some(NOW - 24 * HOUR - 1));
+    // The last log backup, Quorate's mark, how full the log is; is it discarded, is it overdue?
+    for (last, mark, used, expected) in [
+        (None, None, 24, (false, false)),
+        (None, None, 25, (true, false)),
+        (recent, None, 90, (false, false)),
+        (old, None, 90, (false, true)),
+        (old, Some("7"), 10, (false, false)),
+        (old, Some("7"), 25, (true, false)),
+        (old, Some("6"), 25, (false, true)),
+        (recent, Some("under way"), 25, (true, false)),
+        (Some(NOW - 5), Some("7"), 25, (false, false)),
+    ] {
+        let observation = observation(last, mark, used);
+        let plan = decide::decide(&observation);
+        let discards = plan.steps().any(|step| matches!(step, decide::Step::DiscardLog { .. }));
+        assert_eq!(
+            (discards, overdue(&observation).is_some()),
+            expected,
+            "{last:?} {mark:?} {used}"
+        );
     }
 }
 

@@ -1,6 +1,6 @@
 //! Changed passwords: those of applications, of the operator's own logins, and of `sa`.
 
-use crate::stage::{Setup, Stage, clients::direct, seconds};
+use crate::stage::{Setup, Stage, budget, clients::direct, seconds};
 use quorate::sql::hex;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -132,35 +132,46 @@ async fn a_login_in_another_case_is_the_same_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_login_that_the_spec_no_longer_lists_is_told_until_it_is_dropped_on_every_replica() {
+async fn access_that_leaves_the_spec_is_taken_away_and_a_revert_gives_it_back() {
+    budget(90_000);
     let stage = with_login(88).await;
-    let told = |stage: &Stage| {
-        let warnings = stage.group()["status"]["warnings"].as_array().cloned().unwrap_or_default();
-        warnings.iter().any(|warning| {
-            warning["reason"] == "UnlistedLogin"
-                && warning["message"].to_string().contains("DROP LOGIN [shop]")
-        })
+    stage.writes_rows(1).await;
+    let listed = stage.spec()["logins"].clone();
+    let reads = async || {
+        let client = stage.connection_as("app", &stage.read_write(), "shop", OLD);
+        client.rows().await.is_ok()
     };
-    stage.pass(seconds(90)).await;
-    stage.check(!told(&stage), "the spec lists it");
-    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("logins")));
-    stage.until("told", seconds(10), told).await;
-    stage.crash("operator").await;
-    stage.start("operator");
-    stage.pass(seconds(90)).await;
-    stage.check(told(&stage) && stage.is_ready(), "the next operator says so, too");
-    for pod in stage.pods() {
-        stage.check(told(&stage), "it is still on a replica");
-        stage
-            .connection("person", &direct(&pod))
-            .in_master()
-            .run("DROP LOGIN [shop]")
-            .await
-            .unwrap();
-        stage.pass(seconds(70)).await;
+    let without_database =
+        json!([{ "name": "shop", "passwordSecret": listed[0]["passwordSecret"] }]);
+    let mut without_roles = listed.clone();
+    without_roles[0]["databases"][0]["roles"] = json!([]);
+    for (logins, target) in
+        [(json!([]), "orders-1"), (without_database, "orders-2"), (without_roles, "orders-0")]
+    {
+        stage.check(reads().await, "it has access");
+        stage.change(|spec| spec["logins"] = logins);
+        stage.pass(seconds(10)).await;
+        stage.check(!reads().await, "it has lost its access");
+        stage.ask(target, target);
+        stage.until("the switchover", seconds(60), |it| it.answer(target) == Some(true)).await;
+        stage.becomes_ready().await;
+        stage.check(!reads().await, "the next primary refuses it, too");
+        stage.change(|spec| spec["logins"] = listed.clone());
+        stage.pass(seconds(CARRIED)).await;
     }
-    stage.check(!told(&stage), "nobody has it any more");
+    stage.check(reads().await && !stage.events("AccessRevoked").is_empty(), "it is back");
     stage.rests().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_whose_secret_is_gone_keeps_its_access_until_it_leaves_the_spec() {
+    let stage = with_login(89).await;
+    stage.plane.api.remove("user", "secrets", "shop", "shop-db", None);
+    stage.pass(seconds(CARRIED)).await;
+    assert_eq!(refusal(&stage, &direct("orders-0"), "shop", OLD).await, None);
+    stage.change(|spec| spec["logins"] = json!([]));
+    stage.pass(seconds(10)).await;
+    assert!(refusal(&stage, &direct("orders-0"), "shop", OLD).await.is_some());
 }
 
 /// The password stays in force, but without the Secret a user could not change it any more.

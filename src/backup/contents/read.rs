@@ -122,7 +122,7 @@ fn refuse_long_names(result: &RestoredContents) -> BackupResult<()> {
              exceed {MAX_NAME_BYTES} bytes",
             result.added.len()
         ),
-        format!("list more of them, such as {:.900}", names.join(", ")),
+        &format!("list more of them, such as {:.900}", names.join(", ")),
     ))
 }
 

@@ -104,6 +104,10 @@ pub const NOT_PLAYED: [(&[&str], &str); 7] = [
         ],
         "they repair what a second fault has left, in the same lanes as Follow and AddDatabase",
     ),
+    (
+        &["DisableLogin", "SetAccess", "DiscardLog"],
+        "they are in the lanes of one login, like SetPassword, or of one log",
+    ),
     (&["MigratePod"], "only pods of the first release get it"),
     (&["EmitEvent"], "no reconcile waits for an event"),
 ];

@@ -53,13 +53,8 @@ async fn a_group_begins_empty_only_if_the_store_answers_and_does_not_know_it() {
     let (shop, _pod) = Shop::protected().await;
     let task = |group: &str, sources: &[&str], or_create| {
         let sources = sources.iter().map(|source| Source::latest(&name(source))).collect();
-        PodTask::Restore(Restore {
-            on_all_replicas: false,
-            link: None,
-            group: GroupName::new(group).unwrap(),
-            databases: [(name("copy"), sources)].into(),
-            or_create,
-        })
+        let order = Restore::new(GroupName::new(group).unwrap(), [(name("copy"), sources)].into());
+        PodTask::Restore(Restore { or_create, ..order })
     };
     assert_eq!(shop.job(task("order", &["shop"], true)).await, JobOutcome::NothingToRestore);
     failed(

@@ -72,13 +72,7 @@ pub fn restore(pairs: &[(&str, &str)], moment: Option<Timestamp>) -> PodTask {
         .iter()
         .map(|(new, old)| (name(new), vec![Source { moment, ..Source::latest(&name(old)) }]))
         .collect();
-    PodTask::Restore(Restore {
-        group: GroupName::new("orders").unwrap(),
-        databases,
-        or_create: false,
-        link: None,
-        on_all_replicas: false,
-    })
+    PodTask::Restore(Restore::new(GroupName::new("orders").unwrap(), databases))
 }
 
 #[track_caller]
@@ -180,6 +174,7 @@ impl Shop {
             certificates: vec![],
             encrypts_with: None,
             predecessor: None,
+            saves: vec![],
             keeps_credential: !self.provider.is_s3(),
             group: GroupName::new("orders").unwrap(),
             owner: Some(Owner { namespace: "shop".into(), uid: "1".into() }),

@@ -3,7 +3,7 @@
 use crate::{
     api::{self, AvailabilityGroup},
     decide::Election,
-    model::{ActiveUpgrade, DatabaseName, Group, LoginName, ReplicaName, name::is_same},
+    model::{ActiveUpgrade, DatabaseName, ReplicaName},
 };
 use k8s_openapi::jiff::Timestamp;
 use std::{

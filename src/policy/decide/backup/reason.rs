@@ -188,6 +188,7 @@ impl From<BackupFault> for Reason {
             BackupFault::StoreKeyExpires => Self::StoreKeyExpires,
             BackupFault::ClocksDiffer => Self::ClocksDiffer,
             BackupFault::KeyNotInBackup => Self::KeyNotInBackup,
+            BackupFault::ContentsNotSaved => Self::ContentsNotSaved,
             BackupFault::RetentionFailed => Self::RetentionFailed,
             BackupFault::BackupVanished => Self::BackupVanished,
             BackupFault::BackupExpired => Self::BackupExpired,

@@ -42,7 +42,8 @@ pub fn remembered(
     let of_logins = stored.iter().filter(|(name, _)| {
         application(name).is_some() && !wanted.keys().any(|it| is_same(it, name))
     });
-    let of_databases = stored.iter().chain(&on_primary).filter(|(name, _)| access_of(name).is_some());
+    let of_databases =
+        stored.iter().chain(&on_primary).filter(|(name, _)| access_of(name).is_some());
     let mut entries: BTreeMap<_, _> =
         of_logins.chain(of_databases).map(|(name, it)| ((*name).into(), (*it).into())).collect();
     for login in &observation.group.logins {
@@ -55,7 +56,9 @@ pub fn remembered(
 
 /// The steps for one instance. The spec alone decides, never a Secret that is missing.
 pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions<'_>) -> Vec<Step> {
-    if observation.group.failover_only || desired::login_scope(observation) != LoginScope::Everything {
+    if observation.group.failover_only
+        || desired::login_scope(observation) != LoginScope::Everything
+    {
         return vec![];
     }
     let is_primary = observation.settled_primary() == Some(replica);
@@ -68,7 +71,9 @@ pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions
         {
             let message = format!("login {login} has left spec.logins, and is disabled");
             steps.push(Step::DisableLogin { replica: replica.clone(), login });
-            steps.extend(is_primary.then_some(Step::EmitEvent { reason: Reason::AccessRevoked, message }));
+            steps.extend(
+                is_primary.then_some(Step::EmitEvent { reason: Reason::AccessRevoked, message }),
+            );
         }
         // An upgrade would mistake a write behind its fence for a late commit.
         if is_primary && !fence::is_closed(observation) {

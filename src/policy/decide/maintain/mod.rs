@@ -1,5 +1,6 @@
 //! Keeps instances, members, databases, logins and Services as the spec asks.
 
+mod access;
 pub(super) mod commit_quorum;
 pub(super) mod connection;
 pub mod databases;

@@ -179,12 +179,11 @@ fn conditions(
     let risk = volumes::risk(view.observation).filter(|_| rests);
     let not_routed = routing::not_routed(view).map(|why| (Reason::NotRouted, why));
     let full = held_log::full(view).filter(|_| rests).map(|why| (Reason::LogFull, why));
+    // Clients or a twin wait for such a load balancer, whatever else they wait for.
+    let is_otherwise_well = [&available, &in_sync].iter().all(|it| it.status == Some(true))
+        && plan.reason.severity() == Severity::Note;
     let closed = crate::decide::balancers::in_words(view.observation, false)
-        .filter(|_| {
-            is_well
-                || crate::decide::twin::is_involved(view.observation)
-                    && available.status == Some(true)
-        })
+        .filter(|_| is_well || is_otherwise_well)
         .map(|why| (Reason::NoSourceRanges, why));
     let (reason, why) = not_routed
         .or(full)

@@ -145,6 +145,8 @@ pub fn to_restore(observation: &Observation) -> Option<Option<Restore>> {
         group: pair.record.twin.clone(),
         databases,
         or_create: false,
+        abandoned_line: None,
+        whole: None,
         link: Some(pair.record.link),
         on_all_replicas: false,
     }))

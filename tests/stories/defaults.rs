@@ -1,0 +1,195 @@
+//! What a group protects without any option: a DBA works on the primary, and never opens the
+//! manifest.
+
+use crate::{
+    recovery::{self, burn, protected, says},
+    removed::dba,
+    stage::{Setup, Stage, budget, clients::direct, seconds},
+};
+use serde_json::json;
+
+const BILLING: &str = "CREATE DATABASE billing; EXEC (N'CREATE TABLE billing.dbo.ledger (id int); \
+                       INSERT INTO billing.dbo.ledger VALUES (7);');";
+const PASSWORD: &str = "Analyst-word-1";
+
+async fn has_billing(stage: &Stage) -> bool {
+    let client = stage.connection("person", &stage.read_write()).in_database("billing");
+    client.rows().await.is_ok_and(|rows| rows == [7].into())
+}
+
+fn has_joined(stage: &Stage) -> bool {
+    stage.is_ready() && stage.group()["status"]["databases"].to_string().contains("billing")
+}
+
+async fn switches_over(stage: &Stage, target: &str) {
+    stage.ask(target, target);
+    stage.until("the switchover", seconds(120), |it| it.answer(target).is_some()).await;
+    stage.check(stage.answer(target) == Some(true), "it has switched over");
+    stage.becomes_ready().await;
+}
+
+async fn enters(stage: &Stage, login: &str) -> bool {
+    let client = stage.connection_as("app", &stage.read_write(), login, PASSWORD).in_master();
+    client.run("SELECT 1;").await.is_ok()
+}
+
+async fn comes_back(stage: &Stage) {
+    burn(stage).await;
+    stage.ledger.begins_again();
+    stage.apply();
+    stage.until("it is back", seconds(240), Stage::is_ready).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_switchover_right_after_create_database_waits_until_that_has_joined() {
+    let stage = Stage::ready(Setup::new(12_501)).await;
+    dba(&stage, "orders-0", BILLING).await;
+    switches_over(&stage, "orders-1").await;
+    stage.check(has_billing(&stage).await, "the new primary has it");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_that_cannot_join_holds_a_switchover_and_is_never_replaced_by_an_empty_one() {
+    budget(90_000);
+    let stage = Stage::ready(Setup::new(12_502)).await;
+    dba(&stage, "orders-0", &format!("{BILLING} ALTER DATABASE billing SET READ_ONLY;")).await;
+    assert!(says(&stage, "Ready", "DatabaseNotInGroup", 60).await.contains("read-only"));
+    stage.ask("held", "orders-1");
+    stage.pass(seconds(20)).await;
+    stage.check(stage.answer("held").is_none() && stage.primary() == "orders-0", "it waits");
+    stage.plane.api.remove("user", "failovers", "shop", "held", None);
+    stage.kill("orders-0");
+    stage.routed_elsewhere("orders-0", seconds(60)).await;
+    stage.change(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "billing" }]));
+    let is_withheld = |it: &Stage| it.message("Ready").contains("because orders-0 has a database");
+    stage.until("it is not created", seconds(120), is_withheld).await;
+    dba(&stage, "orders-0", "ALTER DATABASE billing SET READ_WRITE;").await;
+    stage.pass(seconds(20)).await;
+    switches_over(&stage, "orders-0").await;
+    stage.check(has_billing(&stage).await && has_joined(&stage), "the real one has joined");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_same_manifest_brings_the_whole_server_back_after_a_disaster() {
+    budget(150_000);
+    let setup = recovery::setup(12_503).spec(|spec| {
+        spec["configuration"] = json!({ "sqlagent.enabled": "true" });
+        spec["serverObjects"] = json!({ "logins": "Synchronize", "agentJobs": "Synchronize" });
+        spec["logins"] = json!([{ "name": "shop", "connectionSecret": "shop-db", "databases": [{ "name": "orders" }] }]);
+    });
+    let (stage, bucket) = protected(setup).await;
+    let (_, rows) = recovery::write(&stage, 1).await;
+    let logins =
+        ["analyst", "leaked"].map(|it| format!("CREATE LOGIN {it} WITH PASSWORD = N'{PASSWORD}';"));
+    let job = "EXEC msdb.dbo.sp_add_job @job_name = N'nightly';";
+    dba(&stage, "orders-0", &format!("{BILLING} {} {job}", logins.concat())).await;
+    stage.until("billing joins", seconds(150), has_joined).await;
+    dba(&stage, "orders-0", "ALTER LOGIN leaked DISABLE;").await;
+    stage.pass(seconds(100)).await;
+    let objects = Vec::from_iter(bucket.keys().into_iter().filter(|key| key.contains("_objects_")));
+    let [file] = objects.as_slice() else { stage.fail(&format!("{objects:?}")) };
+    let text = String::from_utf8(bucket.get(file).unwrap().to_vec()).unwrap();
+    let has_hash = |login: &str| text.contains(&format!(r#"{{\"Password\":\"{login}\"}}"#));
+    stage.check(has_hash("analyst") && !has_hash("shop") && !has_hash("sa"), &text);
+
+    comes_back(&stage).await;
+    assert_eq!(stage.rows_on("orders-0").await.unwrap(), rows);
+    stage.check(has_billing(&stage).await, "the database that was made by hand is back");
+    stage.check(enters(&stage, "analyst").await && !enters(&stage, "leaked").await, "the logins");
+    stage.pass(seconds(10)).await;
+    let runs = "IF NOT EXISTS (SELECT 1 FROM msdb.dbo.sysjobs WHERE name = N'nightly' AND enabled = 1) \
+                THROW 50000, N'no job', 1;";
+    dba(&stage, "orders-0", runs).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_list_is_named_and_the_listed_databases_come_back() {
+    budget(90_000);
+    let (stage, bucket) = protected(recovery::setup(12_504)).await;
+    let (_, rows) = recovery::write(&stage, 1).await;
+    stage.pass(seconds(40)).await;
+    for key in bucket.keys().iter().filter(|key| key.contains("_databases_")) {
+        bucket.put(key, "[\"ord");
+    }
+    comes_back(&stage).await;
+    assert_eq!(stage.rows_on("orders-0").await.unwrap(), rows);
+    let warnings = stage.group()["status"]["warnings"].to_string();
+    stage.check(
+        warnings.contains("ContentsNotRestored") && warnings.contains("is damaged"),
+        &warnings,
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_starts_empty_after_the_line_that_it_names_and_only_once() {
+    budget(150_000);
+    let (stage, _bucket) = protected(recovery::setup(12_505)).await;
+    recovery::write(&stage, 1).await;
+    stage.pass(seconds(40)).await;
+    let line = stage.group()["status"]["backup"]["line"].clone();
+    stage.change(|spec| spec["backup"]["startEmptyAfterLine"] = line);
+    comes_back(&stage).await;
+    stage.check(stage.rows_on("orders-0").await.unwrap_or_default().is_empty(), "it is empty");
+    says(&stage, "Recoverable", "Continuous", 90).await;
+    dba(&stage, "orders-0", "CREATE TABLE orders.dbo.later (id int);").await;
+    stage.pass(seconds(70)).await;
+    comes_back(&stage).await;
+    dba(&stage, "orders-0", "SELECT COUNT(*) FROM orders.dbo.later;").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_without_backups_is_freed_until_a_person_backs_it_up() {
+    budget(90_000);
+    let stage = Stage::ready(Setup::new(12_506).switch(|it| it.free_bytes = 2_000_000_000)).await;
+    let person = stage.connection("person", &direct("orders-0"));
+    let writes = async |rounds| {
+        for _ in 0..rounds {
+            person.run("EXEC sp_standin_load @log_bytes = 250000000;").await.unwrap();
+            stage.pass(seconds(30)).await;
+        }
+    };
+    let last_backup = || stage.group()["status"]["databases"][0]["lastLogBackup"].clone();
+    writes(12).await;
+    stage.pass(seconds(70)).await;
+    person.run("BACKUP LOG [orders] TO DISK = N'own.trn';").await.unwrap();
+    stage.pass(seconds(70)).await;
+    let own = last_backup();
+    writes(4).await;
+    stage.pass(seconds(130)).await;
+    stage.check(own.is_string() && last_backup() == own, "the person's chain is whole");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_load_balancer_admits_nobody_until_it_has_source_ranges() {
+    let balancer = json!({ "readWrite": { "type": "LoadBalancer" } });
+    let stage = Stage::new(Setup::new(12_507).spec(|spec| spec["services"] = balancer));
+    stage
+        .until("it serves", seconds(90), |it| {
+            it.condition("Available").is_some_and(|it| it.0 == "True")
+        })
+        .await;
+    let ranges = || {
+        let service = stage.plane.api.find("services", "shop", "orders-rw").unwrap();
+        service["spec"]["loadBalancerSourceRanges"].clone()
+    };
+    assert_eq!(ranges(), json!(["127.0.0.1/32"]));
+    says(&stage, "Ready", "NoSourceRanges", 60).await;
+    stage.change(|spec| {
+        spec["services"]["readWrite"]["loadBalancerSourceRanges"] = json!(["10.0.0.0/8"])
+    });
+    stage.pass(seconds(5)).await;
+    assert_eq!(ranges(), json!(["10.0.0.0/8"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn logins_follow_the_primary() {
+    let stage = Stage::ready(Setup::new(12_508)).await;
+    let logins =
+        ["analyst", "leaked"].map(|it| format!("CREATE LOGIN {it} WITH PASSWORD = N'{PASSWORD}';"));
+    dba(&stage, "orders-0", &logins.concat()).await;
+    stage.pass(seconds(40)).await;
+    dba(&stage, "orders-0", "ALTER LOGIN leaked DISABLE;").await;
+    switches_over(&stage, "orders-1").await;
+    stage.pass(seconds(5)).await;
+    stage.check(enters(&stage, "analyst").await && !enters(&stage, "leaked").await, "the logins");
+}
