@@ -13,6 +13,7 @@ use crate::{
         v1alpha1::{
             AvailabilityGroupSpec,
             availability_group::{Database, StageOf},
+            managed::Synchronization,
             pods::DeletionPolicy,
         },
     },
@@ -259,6 +260,12 @@ fn stage_spec(
     spec.stage_of = Some(StageOf { group: name.clone(), database, expire_backups: None });
     // After the switch, reverting its commit would otherwise delete the only copy of new writes.
     spec.storage.deletion_policy = spec.storage.deletion_policy.map(|_| DeletionPolicy::Retain);
+    // The stage is a new group, and would have other defaults.
+    if !production.follows_primary() {
+        let objects = spec.server_objects.get_or_insert_default();
+        objects.logins.get_or_insert(Synchronization::Ignore);
+        objects.agent_jobs.get_or_insert(Synchronization::Ignore);
+    }
     if let Some(objects) = &mut spec.server_objects {
         objects.reinstate = None;
     }

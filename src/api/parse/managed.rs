@@ -35,8 +35,14 @@ const LOCKING_OUT: [(&str, RangeInclusive<i64>, &str); 6] = [
     ("query governor cost limit", 1..=99, "use 0, or at least 100"),
 ];
 
-pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -> ManagedSpec {
+/// `by_default`: logins and jobs are synchronized unless the spec says otherwise.
+pub(super) fn managed(
+    validator: &mut Validator,
+    spec: &AvailabilityGroupSpec,
+    by_default: bool,
+) -> ManagedSpec {
     let objects = spec.server_objects.as_deref();
+    let copied = copied(validator, spec, &objects.cloned().unwrap_or_default(), by_default);
     let mut certificates = Vec::new();
     for (i, it) in spec.encryption.iter().flat_map(|it| &it.certificates).enumerate() {
         names::object(
@@ -57,7 +63,7 @@ pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -
     );
     validator.require(
         spec.import_from.as_ref().is_none_or(|it| it.server_objects_secret.is_none())
-            || objects.is_some_and(|it| it.logins == Some(Synchronization::Synchronize)),
+            || copied.contains_key(&ObjectKind::Logins),
         "spec.importFrom.serverObjectsSecret",
         "needs synchronized logins",
         "set spec.serverObjects.logins to Synchronize, and agentJobs for its jobs",
@@ -73,7 +79,7 @@ pub(super) fn managed(validator: &mut Validator, spec: &AvailabilityGroupSpec) -
     ManagedSpec {
         master_keys: master_keys.collect(),
         settings: objects.map(|it| settings(validator, it)),
-        copied: objects.map(|it| copied(validator, spec, it)).unwrap_or_default(),
+        copied,
         scripts: objects.map(|it| scripts(validator, it)).unwrap_or_default(),
         certificates,
         backup_certificate,
@@ -133,14 +139,16 @@ fn copied(
     validator: &mut Validator,
     spec: &AvailabilityGroupSpec,
     objects: &ServerObjects,
+    by_default: bool,
 ) -> BTreeMap<ObjectKind, Vec<String>> {
     let mut exclude = objects.exclude.clone().unwrap_or_default();
     let mut copied = BTreeMap::new();
-    if objects.logins == Some(Synchronization::Synchronize) {
+    let configuration = names::configuration(&mut Validator::default(), &spec.configuration);
+    let is_synchronized = |chosen| chosen == Synchronization::Synchronize;
+    if objects.logins.map_or(by_default, is_synchronized) {
         copied.insert(ObjectKind::Logins, exclude.logins);
     }
-    if objects.agent_jobs == Some(Synchronization::Synchronize) {
-        let configuration = names::configuration(&mut Validator::default(), &spec.configuration);
+    if objects.agent_jobs.map_or(by_default && has_agent(&configuration), is_synchronized) {
         validator.require(
             has_agent(&configuration),
             "spec.serverObjects.agentJobs",
@@ -236,7 +244,7 @@ mod tests {
             });
             spec.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
             let mut validator = Validator::default();
-            managed(&mut validator, &serde_json::from_value(spec).unwrap());
+            managed(&mut validator, &serde_json::from_value(spec).unwrap(), true);
             let fields: Vec<_> = validator.0.into_iter().map(|error| error.field).collect();
             assert_eq!(fields, [format!("spec.{field}")]);
         }

@@ -82,7 +82,7 @@ pub(super) fn parse_leniently(
         unlisted_databases: spec.unlisted_databases,
         logins: logins::logins(&mut validator, spec, &name),
         backups: backup::backups(&mut validator, object, &name),
-        managed: managed::managed(&mut validator, spec),
+        managed: managed::managed(&mut validator, spec, object.follows_primary()),
         twin: services::twin(&mut validator, spec),
         stage_of: stage_of(&mut validator, spec, &name),
         // The secondary of a basic group cannot be read.

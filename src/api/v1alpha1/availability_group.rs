@@ -275,7 +275,8 @@ pub struct AvailabilityGroupSpec {
     #[schemars(length(max = 100))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub logins: Vec<Login>,
-    /// Settings, logins, Agent jobs and scripts that are kept alike on all replicas. Default: none.
+    /// Settings, logins, Agent jobs and scripts that are kept alike on all replicas. Default: logins
+    /// and jobs follow the primary.
     pub server_objects: Option<Box<ServerObjects>>,
     /// Certificates for transparent data encryption (TDE) and encrypted backups. Default: none.
     pub encryption: Option<Encryption>,
@@ -587,6 +588,14 @@ pub struct UpdateWindow {
 }
 
 impl AvailabilityGroup {
+    /// Whether its logins and jobs follow the primary unless the spec says otherwise. A group that an
+    /// earlier version has created keeps each instance's own.
+    pub fn follows_primary(&self) -> bool {
+        let record = self.status.as_ref().and_then(|status| status.election.as_ref());
+        std::env::var_os("QUORATE_OLD").is_none()
+            && record.is_none_or(|record| record.follows_primary)
+    }
+
     /// The databases that are in the availability group, but not in `spec.databases`.
     pub fn unlisted_databases(&self) -> impl Iterator<Item = &String> {
         let all = self.status.iter().flat_map(|status| &status.databases);

@@ -18,10 +18,12 @@ pub struct ServerObjects {
     #[schemars(extend("maxProperties" = 128))]
     pub settings: BTreeMap<String, Scalar>,
     /// With Synchronize, logins made on the primary are copied to every replica, with SID, password
-    /// hash, server roles and permissions. Default: Ignore.
+    /// hash, server roles and permissions. Default: Synchronize, but Ignore in a group that was created by
+    /// Quorate 0.0.5 or earlier.
     pub logins: Option<Synchronization>,
     /// With Synchronize, Agent jobs made on the primary are copied to every replica, and enabled
-    /// only where clients can write. Needs `sqlagent.enabled`. Default: Ignore.
+    /// only where clients can write. Needs `sqlagent.enabled`. Default: as for `logins` if Agent is
+    /// enabled.
     pub agent_jobs: Option<Synchronization>,
     /// Makes a group of role Retired or Clone production: its Agent jobs run, and the fence of an
     /// upgrade that no longer exists opens. Also starts a group with reason `LaterCommits` without

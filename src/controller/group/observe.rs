@@ -55,12 +55,11 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     // watch cache may be stale.
     let live = OptionFuture::from(state.idle.is_none().then(|| shared.kube.group(&key.0, &key.1)));
     let ((), live) = tokio::join!(probe(&watched, &instances, &snapshot, state), live);
-    let generation = watched.metadata.generation;
     let object = match live {
         Some(live) => live_object(shared, live, &watched, state)?,
         None => watched,
     };
-    if object.metadata.generation != generation {
+    if !state.spec.is_of(&object) {
         (instances, snapshot) = connect(shared, &object, state).await?;
         probe(&object, &instances, &snapshot, state).await;
     }

@@ -29,6 +29,8 @@ pub struct Spec {
     /// [`crate::resources::revision`].
     pub revisions: BTreeMap<Mode, String>,
     pub last_valid: Option<String>,
+    /// See [`AvailabilityGroup::follows_primary`].
+    follows_primary: bool,
     /// Why the group's spec is invalid. `None`: the spec is valid.
     pub error: Option<String>,
 }
@@ -38,11 +40,18 @@ impl Spec {
         self.group.as_ref()
     }
 
-    /// Parses the group's spec again if its generation has changed.
+    /// Whether the generation, and the defaults that the status decides, are those of the object.
+    pub fn is_of(&self, object: &AvailabilityGroup) -> bool {
+        self.group().is_some_and(|group| Some(group.generation) == object.metadata.generation)
+            && self.follows_primary == object.follows_primary()
+    }
+
+    /// Parses the group's spec again if it has changed.
     pub fn read(&mut self, shared: &Shared, object: &AvailabilityGroup) {
-        if self.group().is_some_and(|group| Some(group.generation) == object.metadata.generation) {
+        if self.is_of(object) {
             return;
         }
+        self.follows_primary = object.follows_primary();
         let InForce { group, spec, error } = desired(shared, object, self.last_valid.as_deref());
         self.last_valid = spec;
         self.error = error;
