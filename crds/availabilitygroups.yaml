@@ -1042,6 +1042,14 @@ spec:
                       rule: >-
                         self.contains('@') || self.contains('TZ=') ||
                         self.matches('^[[:space:]]*[^[:space:]]+([[:space:]]+[^[:space:]]+){4}[[:space:]]*$')
+                  startEmptyAfterLine:
+                    description: |-
+                      A backup line, in quotes. A new group then starts with empty databases instead of restoring
+                      that line. The field has no effect once the namespace has a later line, so it can stay in
+                      Git. Default: a new group restores its backups.
+                    maxLength: 8
+                    pattern: ^[0-9a-fA-F]{8}$
+                    type: string
                   store:
                     description: |-
                       Object store for the backups. A change triggers a full backup to the new location; the old
@@ -2397,7 +2405,7 @@ spec:
               logins:
                 description: |-
                   Application logins, created with the same SID on every replica. A login removed from this
-                  list keeps its permissions, and raises the warning UnlistedLogin, until you drop it.
+                  list is disabled, and is enabled when you list it again.
                 items:
                   description: An application login.
                   properties:
@@ -2437,8 +2445,8 @@ spec:
                       type: object
                     databases:
                       description: |-
-                        Databases in which the login has a user, and its roles there. Removing an entry does not
-                        drop the user.
+                        Databases in which the login has a user, and its roles there. Removing an entry denies the
+                        user CONNECT until you list the database again.
                       items:
                         description: A database in which a login has a user.
                         properties:
@@ -2450,7 +2458,7 @@ spec:
                           roles:
                             description: |-
                               The user's database roles, such as `db_datareader`. The user is removed from unlisted fixed
-                              roles, but stays in user-defined ones. If unset, no role is changed.
+                              roles, but stays in user-defined ones. `[]` means no fixed role. If unset, no role is changed.
                             items:
                               maxLength: 128
                               minLength: 1
@@ -3316,7 +3324,8 @@ spec:
               restoreFrom:
                 description: |-
                   Restores a new group's databases from backups. Can be removed after the restore, but not
-                  added or changed later, except for `line`. Default: empty databases.
+                  added or changed later, except for `line`. Default: a group with `spec.backup` restores the
+                  backups of its name and namespace, and has empty databases if there are none.
                 properties:
                   group:
                     description: "Group whose backups are restored. Default: this group's name."
@@ -3334,7 +3343,8 @@ spec:
                   orCreate:
                     description: |-
                       If true, creates empty databases when the object store is reachable and has no backups of
-                      the group. One manifest then covers first deployment and disaster recovery. Default: false.
+                      the group, and reads another namespace's backups only if `line` is set. A group with
+                      `spec.backup` and without `spec.restoreFrom` does the same. Default: false.
                     type: boolean
                   pointInTime:
                     description: |-
@@ -3444,17 +3454,20 @@ spec:
               secondaryMaxLagSeconds:
                 description: |-
                   Service `-ro` leaves out a secondary whose redo is more than so many seconds behind: at least
-                  30. If all are, it has no endpoint. Default: no limit.
+                  30. If all are, it leads to the primary. Default: 300.
                 format: int32
                 minimum: 30
                 type: integer
               serverObjects:
-                description: "Settings, logins, Agent jobs and scripts that are kept alike on all replicas. Default: none."
+                description: |-
+                  Settings, logins, Agent jobs and scripts that are kept alike on all replicas. Default: logins
+                  and jobs follow the primary.
                 properties:
                   agentJobs:
                     description: |-
                       With Synchronize, Agent jobs made on the primary are copied to every replica, and enabled
-                      only where clients can write. Needs `sqlagent.enabled`. Default: Ignore.
+                      only where clients can write. Needs `sqlagent.enabled`. Default: as for `logins` if Agent is
+                      enabled.
                     enum:
                     - Ignore
                     - Synchronize
@@ -3482,7 +3495,8 @@ spec:
                   logins:
                     description: |-
                       With Synchronize, logins made on the primary are copied to every replica, with SID, password
-                      hash, server roles and permissions. Default: Ignore.
+                      hash, server roles and permissions. Default: Synchronize, but Ignore in a group that was created by
+                      Quorate 0.0.5 or earlier.
                     enum:
                     - Ignore
                     - Synchronize
@@ -3915,7 +3929,7 @@ spec:
                 description: |-
                   Makes a new group the stage of a `RollingUpgrade`: it does not create its databases, but
                   waits for the upgrade to copy them. Leave it in the manifest after the switch. With
-                  `restoreFrom`, the group then restores its own backups after a disaster. Default: none.
+                  `spec.backup`, the group then restores its own backups after a disaster. Default: none.
                 properties:
                   database:
                     description: |-
@@ -4942,6 +4956,15 @@ spec:
                 - card
                 - firstLeader
                 type: object
+              unlistedDatabases:
+                description: |-
+                  What happens to a database that is made on the primary with T-SQL. Join: a small one is added
+                  to the group after a minute, and any other makes the group not Ready. Ignore: it stays on its
+                  instance. Default: Join. A group that was created by Quorate 0.0.5 or earlier only warns.
+                enum:
+                - Join
+                - Ignore
+                type: string
               update:
                 description: How a new image or other pod settings are rolled out.
                 properties:
@@ -5077,11 +5100,7 @@ spec:
             - message: >-
                 spec.restoreFrom cannot be added or changed after creation, except for line;
                 create a new group, or add a database with its own restoreFrom
-              rule: "!has(self.restoreFrom) || (has(oldSelf.restoreFrom) && has(self.restoreFrom.store) == has(oldSelf.restoreFrom.store) && (!has(self.restoreFrom.store) || self.restoreFrom.store == oldSelf.restoreFrom.store) && has(self.restoreFrom.group) == has(oldSelf.restoreFrom.group) && (!has(self.restoreFrom.group) || self.restoreFrom.group == oldSelf.restoreFrom.group) && has(self.restoreFrom.pointInTime) == has(oldSelf.restoreFrom.pointInTime) && (!has(self.restoreFrom.pointInTime) || self.restoreFrom.pointInTime == oldSelf.restoreFrom.pointInTime) && has(self.restoreFrom.orCreate) == has(oldSelf.restoreFrom.orCreate) && (!has(self.restoreFrom.orCreate) || self.restoreFrom.orCreate == oldSelf.restoreFrom.orCreate))"
-            - message: >-
-                spec.restoreFrom needs spec.databases; list the databases to restore, without
-                management Ignore
-              rule: "!has(self.restoreFrom) || (has(self.databases) && self.databases.exists(database, !has(database.management) || database.management == 'Managed'))"
+              rule: "!has(self.restoreFrom) || (!has(oldSelf.restoreFrom) && has(oldSelf.backup) && !has(self.restoreFrom.store) && !has(self.restoreFrom.group) && (has(self.restoreFrom.line) && !has(self.restoreFrom.pointInTime) || has(self.restoreFrom.orCreate) && self.restoreFrom.orCreate)) || (has(oldSelf.restoreFrom) && has(self.restoreFrom.store) == has(oldSelf.restoreFrom.store) && (!has(self.restoreFrom.store) || self.restoreFrom.store == oldSelf.restoreFrom.store) && has(self.restoreFrom.group) == has(oldSelf.restoreFrom.group) && (!has(self.restoreFrom.group) || self.restoreFrom.group == oldSelf.restoreFrom.group) && has(self.restoreFrom.pointInTime) == has(oldSelf.restoreFrom.pointInTime) && (!has(self.restoreFrom.pointInTime) || self.restoreFrom.pointInTime == oldSelf.restoreFrom.pointInTime) && has(self.restoreFrom.orCreate) == has(oldSelf.restoreFrom.orCreate) && (!has(self.restoreFrom.orCreate) || self.restoreFrom.orCreate == oldSelf.restoreFrom.orCreate))"
             - message: "spec.stageOf.database cannot be changed or removed: clients connect by that name; for a stage that has no users yet, delete the group and apply it again"
               rule: "!has(oldSelf.stageOf) || !has(oldSelf.stageOf.database) || has(self.stageOf) && has(self.stageOf.database) && self.stageOf.database == oldSelf.stageOf.database"
             - message: >-
@@ -5244,6 +5263,11 @@ spec:
                       required:
                       - name
                       type: object
+                    type: array
+                  notBackedUp:
+                    description: What the store does not have, and has to be kept elsewhere for a disaster.
+                    items:
+                      type: string
                     type: array
                   recoverableFrom:
                     description: |-
@@ -5625,6 +5649,14 @@ spec:
                       givenUp:
                         description: Set if the twin took the lead first, so that no writer was let in.
                         type: boolean
+                      hasObjects:
+                        description: Whether logins or jobs come from the backups, too.
+                        type: boolean
+                      lacking:
+                        description: >-
+                          What the backups should have had besides the listed databases, and why it was
+                          not restored.
+                        type: string
                       line:
                         description: The backup line that was read.
                         type: string
@@ -5680,6 +5712,11 @@ spec:
                     items:
                       type: string
                     type: array
+                  followsPrimary:
+                    description: |-
+                      Whether new databases, logins and jobs follow the primary by default. False for a group that
+                      was created by Quorate 0.0.5 or earlier.
+                    type: boolean
                   forced:
                     description: Details of a forced failover, for which a user accepted data loss.
                     properties:

@@ -9,7 +9,7 @@ use quorate_policy::{
         observation::{Failing, LogBackup, LogChain, Probe},
         report,
     },
-    model::{DatabaseName, Management, SequenceNumber},
+    model::{DatabaseName, SequenceNumber},
 };
 use std::time::Duration;
 
@@ -151,16 +151,17 @@ fn a_database_that_the_spec_spells_in_another_case_is_the_one_that_is_there() {
 }
 
 #[test]
-fn what_was_not_read_is_not_overdue_and_what_a_person_looks_after_neither() {
-    assert_eq!(overdue(&Observation { log_backups: None, ..observation(None, 0) }), None);
-    let mut ignored = observation(None, 0);
-    ignored.group.databases[0].management = Management::Ignore;
-    assert_eq!(overdue(&ignored), None);
+fn what_was_not_read_is_not_overdue_and_a_database_outside_the_group_neither() {
+    let mut observation = observation(Some(0), None, 0);
+    let backup = observation.log_backups.take().unwrap().pop_first().unwrap().1;
+    assert_eq!(overdue(&observation), None);
+    observation.log_backups = Some([(DatabaseName::new("other").unwrap(), backup)].into());
+    assert_eq!(overdue(&observation), None);
 }
 
 #[test]
 fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time_goes_on() {
-    let first = observation(None, 0);
+    let first = observation(Some(0), None, 0);
     let plan = decide::decide(&first);
     let report = report::report(&first, &plan);
     assert_eq!(plan.reason, Reason::Healthy);

@@ -23,6 +23,7 @@ fn replica(text: &str) -> ReplicaName {
 pub(in crate::sql) fn group() -> Group {
     let database = DatabaseName::new("ord]ers").unwrap();
     Group {
+        unlisted_databases: None,
         name: GroupName::new("orders").unwrap(),
         namespace: "shop".into(),
         uid: "u".into(),

@@ -215,6 +215,7 @@ pub fn group(synchronous: u32, configuration_only: bool) -> Group {
         replicas.insert(name("orders-c-0"), Mode::ConfigurationOnly);
     }
     Group {
+        unlisted_databases: None,
         name: GroupName::new("orders").unwrap(),
         namespace: "shop".into(),
         uid: "u".into(),

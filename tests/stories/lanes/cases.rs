@@ -71,7 +71,7 @@ impl Case {
 }
 
 /// The kinds that have no case, and why.
-pub const NOT_PLAYED: [(&[&str], &str); 7] = [
+pub const NOT_PLAYED: [(&[&str], &str); 8] = [
     (
         &["StoreEpoch", "StopEndpoint", "Offline", "FollowEarly", "Failover"],
         "an election takes them, and the five pieces of work need the primary that it brings",
