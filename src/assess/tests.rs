@@ -173,7 +173,7 @@ fn the_manifest_is_like_the_source() {
     for (source, field, value) in [
         (plain(), "collation", json!("Latin1_General_CS_AS")),
         (plain(), "edition", json!("EnterpriseCore")),
-        (plain(), "pod", Value::Null),
+        (plain(), "pod", json!({"requireSpread": true})),
         (berlin, "pod/env/0/value", json!("Europe/Berlin")),
         (server(|it| it.utc_offset = -300), "pod/env/0/value", json!("Etc/GMT+5")),
         (row(Sizes, "orders|13107200;other|13107200"), "storage/size", json!("150Gi")),

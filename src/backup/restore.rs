@@ -160,7 +160,7 @@ async fn refuse_living_line(before: &Backups<'_>, done: &JobResult) -> BackupRes
         BackupFault::SeveralLines,
         format!("a group of this name and namespace still writes backups into line {}", line.name),
         &format!(
-            "stop that group; to run a copy beside it, set restoreFrom.line to \"{}\"",
+            "stop that group and delete this Job; to run a copy beside it, set restoreFrom.line to \"{}\"",
             line.name
         ),
     ))

@@ -265,6 +265,9 @@ fn stage_spec(
         let objects = spec.server_objects.get_or_insert_default();
         objects.logins.get_or_insert(Synchronization::Ignore);
         objects.agent_jobs.get_or_insert(Synchronization::Ignore);
+        for database in spec.logins.iter_mut().flat_map(|login| &mut login.databases) {
+            database.roles.take_if(|roles| roles.is_empty());
+        }
     }
     if let Some(objects) = &mut spec.server_objects {
         objects.reinstate = None;

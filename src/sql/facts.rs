@@ -367,6 +367,7 @@ fn read_databases(rows: &[Row]) -> Result<BTreeMap<DatabaseName, Box<DatabaseFac
             replicates: row.is_set("replicates")?,
             is_contained: row.number("containment")? > Some(0),
             delays_durability: row.number("delayed_durability")? > Some(0),
+            is_snapshot: row.is_set("is_snapshot")?,
             users: None,
         };
         databases.insert(name, Box::new(facts));

@@ -182,7 +182,8 @@ WHERE p.name LIKE N'quorate%';";
 const DATABASES: &str = "\
 SELECT d.name, d.state_desc, CAST(d.recovery_model AS int) AS recovery_model, CAST(d.containment AS int) AS containment, d.delayed_durability,
        CASE WHEN d.group_database_id IS NULL THEN 0 ELSE 1 END AS in_group,
-       CASE WHEN d.is_cdc_enabled = 1 OR d.is_published = 1 OR d.is_merge_published = 1 THEN 1 ELSE 0 END AS replicates
+       CASE WHEN d.is_cdc_enabled = 1 OR d.is_published = 1 OR d.is_merge_published = 1 THEN 1 ELSE 0 END AS replicates,
+       CASE WHEN d.source_database_id IS NULL THEN 0 ELSE 1 END AS is_snapshot
 FROM sys.databases AS d
 WHERE d.database_id > 4;";
 
@@ -319,12 +320,12 @@ fn read_log_backup(row: &Cells<'_>) -> Result<Option<(DatabaseName, LogBackup)>,
 }
 
 /// The answer to [`super::statement::discarded_log::query`]. `None`: there is no log chain.
-pub fn read_log_chain(answer: &[Vec<Row>]) -> Option<crate::decide::observation::LogChain> {
-    let row = Cells(answer.last()?.first()?);
-    Some(crate::decide::observation::LogChain {
-        end: row.text("backed_up").ok()??,
-        mark: row.text("mark").ok()?,
-    })
+pub fn read_log_chain(answer: &[Vec<Row>]) -> Option<crate::decide::observation::LastLogBackup> {
+    let (first, others) = answer.split_first()?;
+    let end = Cells(first.first()?).text("backed_up").ok()??;
+    let mut own = others.iter().flatten().filter_map(|row| Cells(row).text("own").ok()?);
+    let is_own = own.any(|own| own == end);
+    Some(crate::decide::observation::LastLogBackup { end, is_own })
 }
 
 /// Reads what the backup pod and restores have reported.

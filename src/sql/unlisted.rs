@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 pub const QUERY: &str = "\
 SET LOCK_TIMEOUT 2000;
-SELECT d.name, CASE WHEN d.source_database_id IS NULL THEN 0 ELSE 1 END AS is_snapshot, CAST(d.is_encrypted AS int) AS is_encrypted,
+SELECT d.name, CAST(d.is_encrypted AS int) AS is_encrypted,
        CASE WHEN d.user_access = 0 AND d.is_read_only = 0 AND d.is_auto_close_on = 0 THEN 1 ELSE 0 END AS is_open,
        (SELECT SUM(CAST(f.size AS bigint)) FROM sys.master_files AS f WHERE f.database_id = d.database_id) AS pages
 FROM sys.databases AS d
@@ -19,7 +19,6 @@ pub fn read(answer: &Answer) -> Result<BTreeMap<DatabaseName, UnlistedDatabase>,
         let database = UnlistedDatabase {
             bytes: row.number("pages")?.map(|pages| pages.saturating_mul(8_192)),
             is_open: row.is_set("is_open")?,
-            is_snapshot: row.is_set("is_snapshot")?,
             is_encrypted: row.is_set("is_encrypted")?,
             ..UnlistedDatabase::default()
         };

@@ -56,20 +56,30 @@ fn each_login_has_its_own_step_and_the_operators_step_claims_no_password_of_thei
         ("sa 1; operator 1; app 1; #c3a4 4", vec!["sa 1; operator 2; app 1; #c3a4 4", "app 3"]),
         (
             "sa 1; operator 2; app 1; #c3a4 4; gone 1; app 3",
-            vec!["sa 1; operator 2; app 3; #c3a4 4"],
+            vec!["sa 1; operator 2; app 3; #c3a4 4; gone 1", "disable gone"],
         ),
+        ("sa 1; operator 2; app 3; #c3a4 4; gone revoked", vec![]),
         ("", vec!["operator 2", "sa 1", "app 3", "ä 4"]),
     ] {
         let mut observation = observation([None; 3]);
         observation.passwords = "sa 1; operator 2; app 3; #c3a4 4".into();
+        let login = |name| quorate_policy::model::Login {
+            name: quorate_policy::model::LoginName::new(name).unwrap(),
+            password_secret: Default::default(),
+            databases: [].into(),
+            connection: None,
+        };
+        observation.group.logins = ["app", "ä"].map(login).into();
         let replica = observation.replicas.get_mut(&name("orders-1")).unwrap();
         let Probe::Answered(facts) = &mut replica.probe else { panic!("silent") };
         facts.stored.passwords = Some(stored.into());
         let plan = decide::decide(&observation);
         let steps = plan.steps().filter(|step| step.instance() == Some(&name("orders-1")));
+        let steps = steps.filter(|step| !matches!(step, Step::EnsureLogin { .. }));
         let words = steps.map(|step| match step {
             Step::SetPasswords { version, .. } => version.clone(),
             Step::SetPassword { login, version, .. } => format!("{login} {version}"),
+            Step::DisableLogin { login, .. } => format!("disable {login}"),
             other => panic!("{other:?}"),
         });
         // Lanes have no order.

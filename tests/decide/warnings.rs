@@ -6,7 +6,7 @@ use quorate_policy::model::{Message, condition::ConditionType};
 use quorate_policy::{
     decide::{
         self, Observation, Reason,
-        observation::{Failing, LogBackup, LogChain, Probe},
+        observation::{Failing, LastLogBackup, LogBackup, Probe},
         report,
     },
     model::{DatabaseName, SequenceNumber},
@@ -27,10 +27,10 @@ fn overdue(observation: &Observation) -> Option<Message> {
 }
 
 /// The log's last backup ends at LSN 7.
-fn observation(last: Option<i64>, mark: Option<&str>, used_percent: i64) -> Observation {
+fn observation(last: Option<i64>, is_own: bool, used_percent: i64) -> Observation {
     let mut world = World::new(group(3, false));
     world.healthy();
-    let chain = Some(LogChain { end: "7".into(), mark: mark.map(Into::into) });
+    let chain = Some(LastLogBackup { end: "7".into(), is_own });
     let backup = LogBackup { last, read: NOW, used_percent, chain };
     let backups = [(DatabaseName::new("orders").unwrap(), backup)];
     Observation { log_backups: Some(backups.into()), ..world.observe() }
@@ -39,25 +39,23 @@ fn observation(last: Option<i64>, mark: Option<&str>, used_percent: i64) -> Obse
 #[test]
 fn a_large_log_is_discarded_unless_another_tool_backs_it_up_and_that_is_watched() {
     let (recent, old) = (Some(NOW - HOUR), Some(NOW - 24 * HOUR - 1));
-    // The last log backup, Quorate's mark, how full the log is; is it discarded, is it overdue?
-    for (last, mark, used, expected) in [
-        (None, None, 24, (false, false)),
-        (None, None, 25, (true, false)),
-        (recent, None, 90, (false, false)),
-        (old, None, 90, (false, true)),
-        (old, Some("7"), 10, (false, false)),
-        (old, Some("7"), 25, (true, false)),
-        (old, Some("6"), 25, (false, true)),
-        (recent, Some("under way"), 25, (true, false)),
-        (Some(NOW - 5), Some("7"), 25, (false, false)),
+    // The last log backup, whether it is Quorate's, how full the log is; is it discarded, is it overdue?
+    for (last, is_own, used, expected) in [
+        (None, false, 24, (false, false)),
+        (None, false, 25, (true, false)),
+        (recent, false, 90, (false, false)),
+        (old, false, 90, (false, true)),
+        (old, true, 10, (false, false)),
+        (old, true, 25, (true, false)),
+        (Some(NOW - 5), true, 25, (false, false)),
     ] {
-        let observation = observation(last, mark, used);
+        let observation = observation(last, is_own, used);
         let plan = decide::decide(&observation);
         let discards = plan.steps().any(|step| matches!(step, decide::Step::DiscardLog { .. }));
         assert_eq!(
             (discards, overdue(&observation).is_some()),
             expected,
-            "{last:?} {mark:?} {used}"
+            "{last:?} {is_own} {used}"
         );
     }
 }
@@ -152,7 +150,7 @@ fn a_database_that_the_spec_spells_in_another_case_is_the_one_that_is_there() {
 
 #[test]
 fn what_was_not_read_is_not_overdue_and_a_database_outside_the_group_neither() {
-    let mut observation = observation(Some(0), None, 0);
+    let mut observation = observation(Some(0), false, 0);
     let backup = observation.log_backups.take().unwrap().pop_first().unwrap().1;
     assert_eq!(overdue(&observation), None);
     observation.log_backups = Some([(DatabaseName::new("other").unwrap(), backup)].into());
@@ -161,7 +159,7 @@ fn what_was_not_read_is_not_overdue_and_a_database_outside_the_group_neither() {
 
 #[test]
 fn an_overdue_log_backup_stalls_nothing_and_its_sentence_does_not_change_as_time_goes_on() {
-    let first = observation(Some(0), None, 0);
+    let first = observation(Some(0), false, 0);
     let plan = decide::decide(&first);
     let report = report::report(&first, &plan);
     assert_eq!(plan.reason, Reason::Healthy);
@@ -214,7 +212,7 @@ fn a_database_that_is_being_copied_or_added_does_not_hide_a_replica_that_is_down
     let added: Change =
         |observation| observation.group.databases[0].name = DatabaseName::new("another").unwrap();
     for (change, words) in
-        [(copied, "is being seeded to orders-1"), (added, "creating and adding another")]
+        [(copied, "is being seeded to orders-1"), (added, "another is not created")]
     {
         let mut world = World::new(group(3, false));
         world.healthy();

@@ -481,7 +481,7 @@ fn an_import_begins_with_its_group_and_keeps_its_source() {
 }
 
 #[test]
-fn only_a_new_group_with_databases_and_a_store_is_restored() {
+fn only_a_new_group_with_a_store_is_restored() {
     let from = |value: Value| backed_up(&[("/spec/restoreFrom", value)]);
     accepted(&from(json!({})));
     change_refused(&backed_up(&[]), &from(json!({})), "cannot be added or changed");
@@ -505,10 +505,7 @@ fn only_a_new_group_with_databases_and_a_store_is_restored() {
             with["status"]
         );
     }
-    refused(
-        &backed_up(&[("/spec/restoreFrom", json!({})), ("/spec/databases", json!([]))]),
-        "needs spec.databases",
-    );
+    accepted(&backed_up(&[("/spec/restoreFrom", json!({})), ("/spec/databases", json!([]))]));
     refused(&from(json!({}))[1..], "needs a store");
     refused(
         &[("/spec/databases", json!([{"name": "old", "restoreFrom": {"database": "orders"}}]))],

@@ -215,7 +215,8 @@ async fn a_request_that_has_to_wait_is_told_for_what() {
 #[tokio::test(start_paused = true)]
 async fn a_load_balancer_that_gives_no_address_is_told() {
     let stage = Stage::ready(Setup::new(121)).await;
-    stage.change(|spec| spec["services"] = json!({ "readWrite": { "type": "LoadBalancer" } }));
+    let balancer = json!({ "type": "LoadBalancer", "loadBalancerSourceRanges": ["10.0.0.0/8"] });
+    stage.change(|spec| spec["services"] = json!({ "readWrite": balancer }));
     let told = Some(("False".to_owned(), "NoAddress".to_owned()));
     stage.until("told", seconds(10), |stage| stage.condition("Ready") == told).await;
     stage.plane.api.change("cloud", "services", "shop", "orders-rw", |service| {

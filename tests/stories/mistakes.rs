@@ -64,7 +64,7 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
         ("resources.requests.memory", json!("3Gi"), "spec.resources"),
         ("pod.labels", json!({ "quorate.dev/role": "primary" }), "spec.pod.labels"),
         ("metadata.labels", json!({ "quorate.dev/group": "other" }), "spec.metadata.labels"),
-        ("services.readWrite.type", json!("LoadBalancer"), "no address"),
+        ("services.readWrite.type", json!("LoadBalancer"), "loadBalancerSourceRanges"),
         ("failover.suspectAfterSeconds", json!(6_000), "spec.failover"),
         ("certificateRotation", json!("next year"), "spec.certificateRotation"),
         ("twin", json!({ "card": "not-found", "firstLeader": "orders" }), "not-found"),
@@ -81,8 +81,14 @@ fn fields() -> Vec<(&'static str, Value, &'static str)> {
 }
 
 /// Each value of these fields means something.
-const NEVER_WRONG: [&str; 5] =
-    ["disableSa", "hibernate", "paused", "secondaryConnections", "upgradesFrom"];
+const NEVER_WRONG: [&str; 6] = [
+    "disableSa",
+    "hibernate",
+    "paused",
+    "secondaryConnections",
+    "unlistedDatabases",
+    "upgradesFrom",
+];
 
 const OBJECTS: [(&str, &[&str]); 5] = [
     (

@@ -117,8 +117,11 @@ const APART: [(&str, &str); 8] = [
     ("storage.storageClassName", "a claim keeps its class"),
     ("twin services.twin", "`twins::living` parts a pair"),
     ("tls.secretName", "the generated Secrets stay meanwhile, and pods restart as for `tls.names`"),
-    ("databases.management databases.masterKeyPasswordSecret", "no object depends on them"),
-    ("databases.restoreFrom", "`recovery` sees its Job go"),
+    (
+        "databases.management databases.masterKeyPasswordSecret unlistedDatabases",
+        "no object depends on them",
+    ),
+    ("databases.restoreFrom backup.startEmptyAfterLine", "`recovery` sees the Job go"),
     ("services.readWrite.loadBalancer services.readOnly.loadBalancer", "no address is given here"),
 ];
 

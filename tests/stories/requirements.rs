@@ -181,6 +181,8 @@ async fn a_database_that_could_not_be_copied_is_told_with_the_reason_of_the_engi
     let stage = Stage::ready(Setup::new(179)).await;
     let person = stage.connection("person", &direct("orders-2")).in_master();
     person.run("CREATE DATABASE [stock];").await.unwrap();
+    let on_primary = stage.connection("person", &direct("orders-0")).in_master();
+    on_primary.run("CREATE DATABASE [stock];").await.unwrap();
     stage.change(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "stock" }]));
     let why = "orders-2 is still missing databases: seeding stock failed (Database With Name \
                Already Exists)";

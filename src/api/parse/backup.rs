@@ -58,6 +58,7 @@ pub(super) fn backups(
             group: group.ok()?,
             moment: point_in_time(validator, "spec.restoreFrom", from.point_in_time.as_deref()),
             line: from.line.as_deref().map(str::to_lowercase),
+            is_default: false,
             or_create: from.or_create.unwrap_or(spec.stage_of.is_some() && !names_source),
         })
     });

@@ -80,6 +80,7 @@ pub(super) fn managed(
         master_keys: master_keys.collect(),
         settings: objects.map(|it| settings(validator, it)),
         copied,
+        keeps_logins_apart: false,
         scripts: objects.map(|it| scripts(validator, it)).unwrap_or_default(),
         certificates,
         backup_certificate,

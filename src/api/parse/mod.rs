@@ -102,8 +102,30 @@ pub(super) fn parse_leniently(
         failover_only: !validator.0.is_empty(),
         name,
     });
+    let group = group.map(|group| with_earlier_defaults(group, object));
     // Without its twin, a group might take writes that belong to the other one.
     (group.filter(|group| group.twin.is_some() == spec.twin.is_some()), FieldErrors(validator.0))
+}
+
+/// In a group that an earlier version has created, `roles: []` changes no role.
+fn with_earlier_defaults(mut group: Group, object: &AvailabilityGroup) -> Group {
+    if object.follows_primary() {
+        return group;
+    }
+    for listed in &object.spec.logins {
+        let Some(login) = group.logins.iter_mut().find(|it| it.name.as_str() == listed.name) else {
+            continue;
+        };
+        for (name, roles) in &mut login.databases {
+            let mut entries = listed.databases.iter().filter(|it| it.name == name.as_str());
+            if entries.any(|it| it.roles.as_ref().is_some_and(Vec::is_empty)) {
+                roles.clear();
+            }
+        }
+    }
+    let chosen = object.spec.server_objects.as_ref().and_then(|objects| objects.logins);
+    group.managed.keeps_logins_apart = chosen.is_none() && group.data_replicas() > 1;
+    group
 }
 
 /// Every value of a group that was computed or taken from a default, as the status shows it.

@@ -48,8 +48,10 @@ fn the_smallest_spec_becomes_a_group_with_every_default() {
 #[test]
 fn the_logins_of_an_import_need_synchronization() {
     let store = json!({"endpoint": "s3.example", "bucket": "old", "secretName": "old"});
-    let refused =
-        fields(with("/spec/importFrom", json!({"store": store, "serverObjectsSecret": "a"})));
+    let mut manifest = manifest();
+    manifest["spec"]["importFrom"] = json!({"store": store, "serverObjectsSecret": "a"});
+    manifest["spec"]["serverObjects"] = json!({"logins": "Ignore"});
+    let refused = fields(parse(&serde_json::from_value(manifest).unwrap(), "q"));
     assert!(refused.contains(&"spec.importFrom.serverObjectsSecret".into()), "{refused:?}");
 }
 

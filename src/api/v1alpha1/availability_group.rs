@@ -473,10 +473,11 @@ pub struct LoginDatabase {
     #[schemars(length(min = 1, max = 128))]
     pub name: String,
     /// The user's database roles, such as `db_datareader`. The user is removed from unlisted fixed
-    /// roles, but stays in user-defined ones. `[]` means no fixed role. If unset, no role is changed.
+    /// roles, but stays in user-defined ones. If unset, no role is changed. `[]` means no fixed
+    /// role; in a group that was created by Quorate 0.0.5 or earlier, write `[public]` for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 128)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    // Server-side apply would drop a set that becomes empty, and `[]` would then mean unset.
     pub roles: Option<Vec<String>>,
 }
 
@@ -592,8 +593,7 @@ impl AvailabilityGroup {
     /// earlier version has created keeps each instance's own.
     pub fn follows_primary(&self) -> bool {
         let record = self.status.as_ref().and_then(|status| status.election.as_ref());
-        std::env::var_os("QUORATE_OLD").is_none()
-            && record.is_none_or(|record| record.follows_primary)
+        record.is_none_or(|record| record.follows_primary)
     }
 
     /// The databases that are in the availability group, but not in `spec.databases`.

@@ -7,7 +7,7 @@ use crate::{
         error::{BackupError, BackupResult},
     },
     decide::backup::{
-        contents::{ContentsFile, Part, to_restore},
+        contents::{ContentsFile, ContentsPart, to_restore},
         lines::History,
     },
     model::{
@@ -32,7 +32,7 @@ pub(in crate::backup) struct Contents {
     pub result: RestoredContents,
 }
 
-struct Reader<'a> {
+struct ContentsReader<'a> {
     backups: &'a Backups<'a>,
     files: Vec<ContentsFile>,
     history: History,
@@ -64,12 +64,23 @@ pub(in crate::backup) async fn complete(
     if newest.is_none_or(|line| line.namespace() != namespace) {
         return Ok(found);
     }
+    if let Some(line) = newest.filter(|_| whole.may_be_outdated) {
+        return Err(BackupError::with_remedy(
+            BackupFault::SeveralLines,
+            format!("{} has backups in line {line}, but its twin may have newer data", order.group),
+            &format!(
+                "if this group led last, set restoreFrom.line to \"{}\"; otherwise restore the twin, \
+                 and let it lead",
+                line.name
+            ),
+        ));
+    }
     let outline = backups.outline(&history);
     let files = pod.retry(|| list(pod, &order.group)).await?;
-    let reader = Reader { backups, files, history, moment: whole.moment };
+    let reader = ContentsReader { backups, files, history, moment: whole.moment };
     let mut lacking = Vec::new();
     let decode = |bytes: &[u8]| serde_json::from_slice::<BTreeSet<DatabaseName>>(bytes).ok();
-    match reader.read(Part::Databases, decode).await? {
+    match reader.read(ContentsPart::Databases, decode).await? {
         Err(why) => lacking.push(format!("only listed databases were restored, because {why}")),
         Ok(names) => {
             let has =
@@ -92,7 +103,7 @@ pub(in crate::backup) async fn complete(
         }
     }
     if !whole.objects.is_empty() {
-        match reader.read(Part::Objects, contents::decode).await? {
+        match reader.read(ContentsPart::Objects, contents::decode).await? {
             Err(why) => lacking.push(format!("no logins and jobs were restored, because {why}")),
             Ok(objects) => found.objects = objects,
         }
@@ -126,11 +137,11 @@ fn refuse_long_names(result: &RestoredContents) -> BackupResult<()> {
     ))
 }
 
-impl Reader<'_> {
+impl ContentsReader<'_> {
     /// The inner error says why the file is of no use. That stops no restore of the databases.
     async fn read<T>(
         &self,
-        part: Part,
+        part: ContentsPart,
         decode: impl Fn(&[u8]) -> Option<T>,
     ) -> BackupResult<Result<T, String>> {
         let (pod, folder) = (self.backups.pod, folder(&self.backups.group));

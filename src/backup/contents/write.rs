@@ -7,7 +7,7 @@ use crate::{
         error::{BackupError, BackupResult},
         pod::BackupPod,
     },
-    decide::backup::contents::{ContentsFile, Part, replaced},
+    decide::backup::contents::{ContentsFile, ContentsPart, replaced},
     model::backup::{BackupFault, Problem},
     sql::backup::contents,
 };
@@ -23,19 +23,20 @@ const RENEWAL_INTERVAL: Duration = Duration::from_hours(7 * 24);
 struct Written {
     line: String,
     content: Vec<u8>,
-    at: Instant,
+    /// When it is due to be written again.
+    until: Instant,
 }
 
-struct Writer<'a> {
+struct ContentsWriter<'a> {
     pod: &'a BackupPod,
     shared: &'a StreamContext<'a>,
-    written: BTreeMap<Part, Written>,
+    written: BTreeMap<ContentsPart, Written>,
     objects_read: Option<Instant>,
 }
 
 /// Never returns.
 pub(in crate::backup) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
-    let mut writer = Writer { pod, shared, written: BTreeMap::new(), objects_read: None };
+    let mut writer = ContentsWriter { pod, shared, written: BTreeMap::new(), objects_read: None };
     let mut probes = shared.observed.subscribe();
     while probes.changed().await.is_ok() {
         let (probe, line) = (probes.borrow().clone(), shared.line.borrow().clone());
@@ -49,23 +50,22 @@ pub(in crate::backup) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) 
     }
 }
 
-impl Writer<'_> {
+impl ContentsWriter<'_> {
     async fn write_all(&mut self, line: &str, probe: &PrimaryProbe) -> BackupResult<()> {
         let names = serde_json::json!(Vec::from_iter(probe.databases.keys()));
-        self.write(line, Part::Databases, names.to_string().into(), probe).await?;
+        self.write(line, ContentsPart::Databases, names.to_string().into(), probe).await?;
         let interval = self.shared.policy.log_interval.min(OBJECT_READ_INTERVAL);
         if self.objects_read.is_some_and(|at| at.elapsed() < interval) {
             return Ok(());
         }
         let (pod, kinds) = (self.pod, &self.pod.order.saves);
-        // An empty file keeps a restore from taking logins that are no longer kept up to date.
         let mut objects = Some(Default::default());
         if !kinds.is_empty() {
             let answer = pod.execute(&probe.at, &contents::query(&pod.order.group)).await?;
             objects = contents::read(&answer, kinds).map_err(BackupError::unreadable)?;
         }
         if let Some(objects) = objects {
-            self.write(line, Part::Objects, contents::encode(objects), probe).await?;
+            self.write(line, ContentsPart::Objects, contents::encode(objects), probe).await?;
         }
         self.objects_read = Some(Instant::now());
         Ok(())
@@ -74,13 +74,12 @@ impl Writer<'_> {
     async fn write(
         &mut self,
         line: &str,
-        part: Part,
+        part: ContentsPart,
         content: Vec<u8>,
         probe: &PrimaryProbe,
     ) -> BackupResult<()> {
-        let is_current = |it: &Written| {
-            it.line == line && it.content == content && it.at.elapsed() < RENEWAL_INTERVAL
-        };
+        let is_current =
+            |it: &Written| it.line == line && it.content == content && Instant::now() < it.until;
         if self.written.get(&part).is_some_and(is_current) {
             return Ok(());
         }
@@ -88,11 +87,30 @@ impl Writer<'_> {
         let (folder, files) = (folder(&pod.order.group), list(pod, &pod.order.group).await?);
         // The last file counts, also if a clock was set back.
         let own = files.iter().filter(|file| file.line == line && file.part == part);
-        let after_last = own.map(|file| file.at + SignedDuration::from_millis(1));
+        let after_last = own.clone().map(|file| file.at + SignedDuration::from_millis(1));
         let at = after_last.fold(probe.primary.now, Timestamp::max);
+        let last = own.max_by_key(|file| file.at);
+        let age = last.map(|file| probe.primary.now.duration_since(file.at).unsigned_abs());
+        // A pod that starts usually finds what it would write.
+        if let Some((last, age)) = last.zip(age).filter(|(_, age)| *age < RENEWAL_INTERVAL)
+            && pod.bucket()?.get(&folder, &last.to_string()).await.is_ok_and(|it| it == content)
+        {
+            let until = Instant::now() + (RENEWAL_INTERVAL - age);
+            self.written.insert(part, Written { line: line.into(), content, until });
+            return Ok(());
+        }
+        let until = Instant::now() + RENEWAL_INTERVAL;
+        // An empty file only keeps a restore from taking logins that are no longer saved.
+        let is_needless = part == ContentsPart::Objects
+            && pod.order.saves.is_empty()
+            && files.iter().all(|file| file.part != part);
+        if is_needless {
+            self.written.insert(part, Written { line: line.into(), content, until });
+            return Ok(());
+        }
         let file = ContentsFile { line: line.into(), part, at };
         pod.put(&folder, &file.to_string(), content.clone()).await?;
-        self.written.insert(part, Written { line: line.into(), content, at: Instant::now() });
+        self.written.insert(part, Written { line: line.into(), content, until });
         // The oldest full backup may be more than a week older than the retention.
         let days = i64::from(self.shared.policy.retention_days) + 9;
         let horizon = probe.primary.now - SignedDuration::from_hours(24 * days);

@@ -119,6 +119,7 @@ fn has_own_reason(step: &Step, error: &Error) -> bool {
             Step::Twin { .. }
                 | Step::Cutover { .. }
                 | Step::SetPassword { .. }
+                | Step::SetAccess { .. }
                 | Step::DisableSa { .. }
         );
     error.is_login_refused()

@@ -38,8 +38,7 @@ async fn ask(
     for (name, backup) in &mut all {
         backup.used_percent = spaces.used_percent(name);
         if unused_log::needs_chain(backup) {
-            let batch =
-                Batch { database: Some(name.clone()), ..query(&discarded_log::query(name)) };
+            let batch = Batch { database: Some(name.clone()), ..query(discarded_log::query(name)) };
             // A database that cannot be opened holds up no other.
             let answer = instances.run(primary, &batch).await.ok();
             backup.chain = answer.and_then(|answer| probe::read_log_chain(&answer));

@@ -14,14 +14,14 @@ const TITLE: &str = "reading its unlisted databases";
 const READ_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
-pub struct UnlistedDatabases {
+pub struct UnlistedReader {
     primary: Option<ReplicaName>,
     /// Since when each has been online there.
     seen: BTreeMap<DatabaseName, Instant>,
     answer: Background<Result<BTreeMap<DatabaseName, UnlistedDatabase>, String>>,
 }
 
-impl Reader for UnlistedDatabases {
+impl Reader for UnlistedReader {
     async fn read(&mut self, context: ReadContext<'_>) {
         let ReadContext { observation, failures, instances, .. } = context;
         let view = View::of(observation);

@@ -65,17 +65,6 @@ pub fn blocked_redo(observation: &Observation) -> Option<Message> {
     ))
 }
 
-/// Says that the limit for lag keeps readers from every secondary.
-pub fn readers_locked_out(view: &View<'_>) -> Option<Message> {
-    let observation = view.observation;
-    let limit = observation.group.secondary_max_lag?.as_secs();
-    let names = list(super::maintain::housekeeping::lagging_readers(view))?;
-    Some(Message::with_remedy(
-        format!("Service -ro leads to the primary, because {names} lag by more than {limit} s"),
-        "end what slows their redo, or raise spec.secondaryMaxLagSeconds",
-    ))
-}
-
 /// Whether readers have to stay away from a secondary. On a stage, that holds until it has once
 /// redone the script, or the new version would read the old schema.
 pub fn is_too_stale(view: &View<'_>, name: &ReplicaName) -> bool {

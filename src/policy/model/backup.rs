@@ -252,6 +252,8 @@ pub struct WholeGroup {
     pub ignored: Vec<DatabaseName>,
     /// The kinds of server objects that the group synchronizes.
     pub objects: Vec<ObjectKind>,
+    /// Whether a twin may have led since these backups, so that a person has to choose them.
+    pub may_be_outdated: bool,
 }
 
 /// How the store's description of a group has changed a restore.

@@ -64,6 +64,9 @@ pub struct RestoreFrom {
     pub moment: Option<Timestamp>,
     pub line: Option<String>,
     pub or_create: bool,
+    /// Whether it stands for a `spec.restoreFrom` that is absent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_default: bool,
 }
 
 /// `spec.importFrom`

@@ -4,12 +4,16 @@
 use super::{
     Batch, Context, RunAs,
     database::inside,
+    role::refuse_if,
     session::{kill_all, kill_login},
     setup::append_version,
 };
-use crate::model::{
-    DatabaseName, LoginName,
-    passwords::{GRANTED, REVOKED, access_name, entry_name},
+use crate::{
+    model::{
+        DatabaseName, LoginName,
+        passwords::{GRANTED, REVOKED, access_name, entry_name},
+    },
+    sql::error::guard,
 };
 
 pub(super) fn disable(login: &LoginName, context: &Context<'_>) -> Batch {
@@ -41,5 +45,15 @@ pub(super) fn set(
     );
     let mut rest = Vec::from_iter((!allowed).then(|| kill_all(&sessions)));
     rest.push(append_version(&access_name(login, database), version, context));
-    vec![inside(database, &[], &change), Batch::new(RunAs::Admin, rest.join("\n")).within(30)]
+    let owns = format!(
+        "EXISTS (SELECT 1 FROM sys.databases AS d WHERE d.name = {} AND d.owner_sid = SUSER_SID({text}))",
+        database.literal()
+    );
+    let why = format!(
+        "login {login} owns {database}, so it cannot be denied. To fix: ALTER AUTHORIZATION ON \
+         DATABASE::{} TO [quorate_admin]",
+        database.quoted()
+    );
+    let guards = Vec::from_iter((!allowed).then(|| refuse_if(&owns, guard::TAKEN, &why)));
+    vec![inside(database, &guards, &change), Batch::new(RunAs::Admin, rest.join("\n")).within(30)]
 }

@@ -3,7 +3,6 @@
 
 use super::{Batch, RunAs, database::inside, role::refuse_unless};
 use crate::{
-    decide::maintain::unused_log::UNDER_WAY,
     model::{DatabaseName, name::literal},
     sql::error::guard,
 };
@@ -18,12 +17,19 @@ fn end_of_last_backup(database: &DatabaseName) -> String {
     )
 }
 
-/// Reads the end of the last log backup, and the mark. It runs inside the database.
+/// Reads the end of the last log backup, the mark, and the end of Quorate's last log backup on this
+/// instance. It runs inside the database.
 pub fn query(database: &DatabaseName) -> String {
     format!(
-        "SET LOCK_TIMEOUT 500;\nSELECT {} AS backed_up, (SELECT CAST(p.value AS nvarchar(30)) FROM \
-         sys.extended_properties AS p WHERE p.class = 0 AND p.name = {PROPERTY}) AS mark;",
-        end_of_last_backup(database)
+        "\
+SET LOCK_TIMEOUT 500;
+SELECT {} AS backed_up;
+SELECT CAST(p.value AS nvarchar(30)) AS own FROM sys.extended_properties AS p WHERE p.class = 0 AND p.name = {PROPERTY};
+SELECT TOP (1) CAST(b.last_lsn AS nvarchar(30)) AS own FROM msdb.dbo.backupset AS b
+WHERE b.database_name = {} AND b.type = 'L' AND b.user_name IN (N'quorate_admin', N'quorate_backup')
+ORDER BY b.backup_set_id DESC;",
+        end_of_last_backup(database),
+        database.literal()
     )
 }
 
@@ -38,25 +44,17 @@ ELSE
     )
 }
 
-/// The first mark keeps the backup Quorate's own if the second is never written. A full log has no
-/// room for the first, and is freed all the same.
+/// If the mark cannot be written, as into a log that is still full, `msdb` knows the backup.
 pub(super) fn discard(database: &DatabaseName, after: &str) -> Vec<Batch> {
+    let end = end_of_last_backup(database);
     let is_unchanged = refuse_unless(
-        &format!("{} = {}", end_of_last_backup(database), literal(after)),
+        &format!("{end} = {}", literal(after)),
         guard::CHANGED,
         "somebody has backed up the log",
     );
-    let guards =
-        [is_unchanged.clone(), format!("DECLARE @value sql_variant = {};", literal(UNDER_WAY))];
-    let attempt = format!(
-        "BEGIN TRY\n{}\nEND TRY BEGIN CATCH PRINT ERROR_MESSAGE(); END CATCH;",
-        write_mark()
-    );
-    let end = format!("DECLARE @value sql_variant = {};", end_of_last_backup(database));
     let backup = format!("{is_unchanged}\nBACKUP LOG {} TO DISK = N'NUL';", database.quoted());
     vec![
-        inside(database, &guards, &attempt),
         Batch::new(RunAs::Admin, backup).within(3_600),
-        inside(database, &[end], &write_mark()),
+        inside(database, &[format!("DECLARE @value sql_variant = {end};")], &write_mark()),
     ]
 }

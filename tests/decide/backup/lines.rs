@@ -73,7 +73,7 @@ const NAMESAKE: Row = ("n", "prod/3", 300, 550, "p");
 fn a_restore_reads_its_own_history_or_refuses() {
     let table: &[(&[Row], &str, &str)] = &[
         (&[], "prod/9", ""),
-        (&[PRODUCTION], "staging/9", "p"),
+        (&[PRODUCTION], "staging/9", "refused"),
         (&[PRODUCTION, STAGING], "prod/9", "p"),
         (&[PRODUCTION, STAGING], "staging/2", "s p<250"),
         (&[PRODUCTION, STAGING], "third/9", "refused"),
@@ -101,6 +101,7 @@ fn a_restore_reads_its_own_history_or_refuses() {
     for (rows, asker, expected) in table {
         assert_eq!(read(&lines(rows), asker, None, true), *expected, "{rows:?} for {asker}");
     }
+    assert_eq!(read(&lines(&[PRODUCTION]), "staging/9", None, false), "p", "as restoreFrom asks");
 }
 
 #[test]

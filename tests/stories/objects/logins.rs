@@ -98,7 +98,7 @@ async fn what_a_dba_made_on_secondaries_before_is_kept_and_named() {
 
 #[tokio::test(start_paused = true)]
 async fn a_part_that_a_new_primary_cannot_take_does_not_undo_a_change_of_its_login() {
-    let stage = ready(setup(5_632)).await;
+    let stage = ready(setup(5_632).spec(|spec| spec["unlistedDatabases"] = "Ignore".into())).await;
     run(&stage, "orders-0", "CREATE DATABASE tools").await;
     run(&stage, "orders-0", &(add_login("ann") + "ALTER LOGIN ann WITH DEFAULT_DATABASE = tools"))
         .await;

@@ -100,6 +100,8 @@ async fn access_that_a_dba_takes_from_a_login_of_the_spec_returns_with_an_event(
     ];
     for (change, told) in changes {
         let is_told = |it: &Stage| it.events("AccessGranted").iter().any(|it| it.contains(told));
+        // The story itself logs in with the connection Secret when the group turns Ready.
+        stage.pass(seconds(1)).await;
         stage.as_administrator("orders-0", change).await.unwrap();
         stage.until(told, seconds(70), is_told).await;
         stage.becomes_ready().await;

@@ -29,7 +29,8 @@ async fn a_seeding_shows_its_percentage_and_ends_when_it_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn blocked_redo_is_a_warning_and_keeps_readers_away_on_request() {
+async fn blocked_redo_is_a_warning_and_sends_readers_to_the_primary() {
+    crate::stage::budget(90_000);
     let stage = Stage::ready(Setup::new(11_031)).await;
     stage.host.faults().set(|it| it.redo_rate = Some(0));
     let writer = stage.client(1, seconds(2));
@@ -37,16 +38,16 @@ async fn blocked_redo_is_a_warning_and_keeps_readers_away_on_request() {
     stage.until("the warning", seconds(150), is_blocked).await;
     assert_eq!(readable(&stage, "orders"), ["orders-1", "orders-2"]);
 
-    stage.change(|spec| spec["secondaryMaxLagSeconds"] = 60.into());
-    stage.until("no reader", seconds(15), |stage| readable(stage, "orders").is_empty()).await;
+    stage.until("the limit", seconds(300), |stage| readable(stage, "orders") == ["orders-0"]).await;
     stage.crash("operator").await;
     stage.start("operator");
     for _ in 0..40 {
         stage.pass(seconds(1)).await;
-        assert_eq!(readable(&stage, "orders"), [""; 0]);
+        assert_eq!(readable(&stage, "orders"), ["orders-0"]);
     }
     stage.host.faults().set(|it| it.redo_rate = None);
-    let is_well = |stage: &Stage| readable(stage, "orders").len() == 2 && !is_blocked(stage);
+    let is_well =
+        |stage: &Stage| readable(stage, "orders") == ["orders-1", "orders-2"] && !is_blocked(stage);
     stage.until("readers are back", seconds(30), is_well).await;
     stage.ends_well(seconds(60), vec![writer]).await;
 }

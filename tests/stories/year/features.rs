@@ -18,7 +18,10 @@ use serde_json::{Value, json};
 type Feature = fn(&mut Value);
 
 const FEATURES: &[Feature] = &[
-    |spec| spec["serverObjects"]["logins"] = "Synchronize".into(),
+    |spec| {
+        spec["serverObjects"]["logins"] = "Synchronize".into();
+        spec["unlistedDatabases"] = "Join".into();
+    },
     |spec| {
         spec["configuration"]["sqlagent.enabled"] = true.into();
         spec["serverObjects"]["agentJobs"] = "Synchronize".into();

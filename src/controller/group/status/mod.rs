@@ -22,11 +22,12 @@ use crate::{
     decide::{
         self, Election, Observation, Part, Reason,
         diagnose::list,
+        maintain::commit_quorum::blocks_writes,
         maintain::{removed::id_of_copies, session_timeout},
         managed::spec_login,
         observation::Probe,
         only_copies::{self, Search},
-        report::{Report, blocks_writes},
+        report::Report,
     },
     model::{
         DatabaseName, Message, ReplicaName,

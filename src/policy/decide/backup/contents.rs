@@ -7,7 +7,7 @@ use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "lowercase")]
-pub enum Part {
+pub enum ContentsPart {
     /// The names of the databases.
     Databases,
     /// The logins and the jobs.
@@ -18,7 +18,7 @@ pub enum Part {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContentsFile {
     pub line: String,
-    pub part: Part,
+    pub part: ContentsPart,
     pub at: Timestamp,
 }
 
@@ -41,11 +41,12 @@ impl fmt::Display for ContentsFile {
 pub fn to_restore<'a>(
     files: &'a [ContentsFile],
     history: &History,
-    part: Part,
+    part: ContentsPart,
     moment: Option<Timestamp>,
 ) -> Option<&'a ContentsFile> {
     history.iter().find_map(|(line, until)| {
-        let last = moment.into_iter().chain(*until).min().filter(|_| part == Part::Databases);
+        let last =
+            moment.into_iter().chain(*until).min().filter(|_| part == ContentsPart::Databases);
         let own = files.iter().filter(|file| file.line == *line && file.part == part);
         own.filter(|file| last.is_none_or(|last| file.at <= last)).max_by_key(|file| file.at)
     })
@@ -59,8 +60,8 @@ pub fn replaced<'a>(
 ) -> impl Iterator<Item = &'a ContentsFile> {
     let own = || files.iter().filter(|file| file.line == newest.line && file.part == newest.part);
     let first_needed = match newest.part {
-        Part::Databases => own().map(|file| file.at).filter(|at| *at <= horizon).max(),
-        Part::Objects => Some(newest.at),
+        ContentsPart::Databases => own().map(|file| file.at).filter(|at| *at <= horizon).max(),
+        ContentsPart::Objects => Some(newest.at),
     };
     own().filter(move |file| Some(file.at) < first_needed)
 }
@@ -83,11 +84,11 @@ mod tests {
     fn databases_follow_the_point_in_time_and_logins_do_not() {
         let (files, history) = (files(), vec![("b".into(), None), ("a".into(), None)]);
         for (part, moment, expected) in [
-            (Part::Databases, None, Some("b_databases_40")),
-            (Part::Databases, Some(39), Some("a_databases_20")),
-            (Part::Databases, Some(19), Some("a_databases_10")),
-            (Part::Databases, Some(9), None),
-            (Part::Objects, Some(19), Some("b_objects_50")),
+            (ContentsPart::Databases, None, Some("b_databases_40")),
+            (ContentsPart::Databases, Some(39), Some("a_databases_20")),
+            (ContentsPart::Databases, Some(19), Some("a_databases_10")),
+            (ContentsPart::Databases, Some(9), None),
+            (ContentsPart::Objects, Some(19), Some("b_objects_50")),
         ] {
             let found = to_restore(&files, &history, part, moment.map(at));
             assert_eq!(found.map(ToString::to_string).as_deref(), expected, "{part} {moment:?}");

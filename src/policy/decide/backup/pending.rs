@@ -14,7 +14,8 @@ pub fn restore_by_default(observation: &mut Observation) {
     let group = observation.group.name.clone();
     let spec = &mut observation.group.backups;
     let Some(store) = spec.backup.as_ref().map(|backup| backup.store.clone()) else { return };
-    let own = RestoreFrom { store, group, moment: None, line: None, or_create: true };
+    let own =
+        RestoreFrom { store, group, moment: None, line: None, or_create: true, is_default: true };
     spec.restore_from.get_or_insert(own);
 }
 

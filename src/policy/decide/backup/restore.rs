@@ -82,6 +82,7 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
             moment: from.moment,
             line: from.line.clone(),
             ignored: ignored.map(|database| database.name.clone()).collect(),
+            may_be_outdated: from.is_default && observation.twin_spec().is_some(),
             objects: observation.group.managed.backed_up(),
         }),
     }
@@ -192,7 +193,11 @@ fn restore_step(observation: &Observation) -> Option<Step> {
     let failure = observation.backups.restore_failure.as_ref();
     let pause = failure.map_or(Duration::ZERO, |failure| failure.took).max(RESTORE_RETRY_DELAY);
     let is_over = |job: &Job| {
-        let is_old = jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
+        // A second try would be too short to see that another group still writes the line.
+        let needs_person = observation.restore_from().is_some_and(|from| from.or_create)
+            && failure.is_some_and(|it| it.problem.cause == BackupFault::SeveralLines);
+        let is_old = !needs_person
+            && jobs::facts(observation, job).is_some_and(|there| there.lasting >= pause);
         is_old
             && jobs::outcome(observation, job).is_some()
             && (databases(job).into_iter().any(|name| follows || awaits(observation, name))

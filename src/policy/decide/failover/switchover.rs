@@ -12,7 +12,6 @@ use crate::{
         observation::{EXPIRED, Request},
         pages::{self, PageDamage},
         pause::{self, OVERRIDE},
-        report,
         timing::{POD_DELETION_TIMEOUT, SWITCHOVER_TARGET_TIMEOUT},
     },
     model::{Mode, ReplicaName, pause::PauseDelay},
@@ -158,7 +157,7 @@ fn serve(view: &View<'_>, request: &Request) -> ControlFlow<Plan, Option<Step>> 
     if cause.request.as_ref() == Some(&request.uid) {
         // Whoever waits for the answer connects right after it.
         let is_opening = view.observation.election_age < WRITES_RETURN_TIMEOUT
-            && report::blocks_writes(view.observation) != Some(false);
+            && commit_quorum::blocks_writes(view.observation) != Some(false);
         if is_opening || !routing::is_routed(view) && !routing::is_refused(view) {
             return Continue(None);
         }

@@ -39,7 +39,9 @@ pub fn remembered(
     wanted: &Versions<'_>,
 ) -> BTreeMap<String, String> {
     let on_primary = by_name(observation.primary().and_then(|it| it.stored.passwords.as_deref()));
-    let of_logins = stored.iter().filter(|(name, _)| {
+    // A new replica gets a disabled login from the primary, and has to know why it is disabled.
+    let revoked = on_primary.iter().filter(|(_, version)| **version == REVOKED);
+    let of_logins = revoked.chain(stored).filter(|(name, _)| {
         application(name).is_some() && !wanted.keys().any(|it| is_same(it, name))
     });
     let of_databases =
@@ -97,7 +99,8 @@ fn of_database(
     if allowed == is_open || !is_online {
         return None;
     }
-    let message = format!("login {login} loses {name}, because spec.logins no longer lists it");
+    let message =
+        format!("closing {name} to login {login}, because spec.logins no longer lists it there");
     let event = (!allowed).then_some(Step::EmitEvent { reason: Reason::AccessRevoked, message });
     let step = Step::SetAccess { replica: primary.clone(), login, database, allowed };
     Some([step].into_iter().chain(event).collect())

@@ -89,3 +89,25 @@ pub fn refused_in_words(view: &View<'_>) -> Option<Message> {
         ),
     ))
 }
+
+/// Whether a new primary refuses writes as yet. `None`: it does not answer.
+pub fn blocks_writes(observation: &crate::decide::Observation) -> Option<bool> {
+    let view = View::of(observation).filter(View::primary_serves)?;
+    Some(super::databases::offline(&view).next().is_some() || shortfall(&view).is_some())
+}
+
+/// A sentence about the synchronized secondaries that commits lack.
+pub fn shortfall(view: &View<'_>) -> Option<Message> {
+    let own = view.primary()?;
+    let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());
+    let there = secondaries
+        .filter(|(name, member)| member.mode == Mode::Synchronous && own.synchronized(name))
+        .count() as u32;
+    (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
+        let quorum = own.commit_quorum;
+        Message::from(format!(
+            "{there} synchronized secondaries, commit quorum {quorum}: writes get error 988 until \
+             {quorum} are synchronized"
+        ))
+    })
+}

@@ -3,7 +3,11 @@
 
 use super::{databases, rejoin};
 use crate::{
-    decide::{Election, Plan, Reason, Step, diagnose::View, progress, twin, versions},
+    decide::{
+        Election, Plan, Reason, Step,
+        diagnose::{View, list},
+        progress, twin, versions,
+    },
     model::{
         Message, Mode, ReplicaName, Role, SecondaryConnections, quorum,
         replica::{SYNCHRONIZED, SYNCHRONIZING},
@@ -71,15 +75,27 @@ fn readable(view: &View<'_>, name: &ReplicaName) -> bool {
 
 /// The secondaries in whose place the primary serves readers, because all of them lag. During an
 /// upgrade, `-rw` may select the readers, too, and must not reach the fenced primary.
-pub fn lagging_readers<'a>(view: &View<'a>) -> Vec<&'a ReplicaName> {
+fn lagging_readers<'a>(view: &View<'a>) -> Vec<&'a ReplicaName> {
     let observation = view.observation;
     let all: Vec<_> =
         observation.replicas.keys().filter(|name| could_be_read(view, name)).collect();
     let is_due = observation.upgrade.is_none()
-        && observation.progress.primary.is_some()
+        && (observation.progress.primary.is_some()
+            || observation.routed.readable.contains(view.record.primary()))
         && view.primary_serves()
         && all.iter().all(|name| progress::is_too_stale(view, name));
     if is_due { all } else { vec![] }
+}
+
+/// Says that the limit for lag keeps readers from every secondary.
+pub fn readers_locked_out(view: &View<'_>) -> Option<Message> {
+    let observation = view.observation;
+    let limit = observation.group.secondary_max_lag?.as_secs();
+    let names = list(lagging_readers(view))?;
+    Some(Message::with_remedy(
+        format!("Service -ro leads to the primary, because {names} lag by more than {limit} s"),
+        "end what slows their redo, or raise spec.secondaryMaxLagSeconds",
+    ))
 }
 
 /// Whether a replica is a readable secondary of a settled primary, with every database synchronized.

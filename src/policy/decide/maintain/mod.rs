@@ -1,7 +1,7 @@
 //! Keeps instances, members, databases, logins and Services as the spec asks.
 
 mod access;
-pub(super) mod commit_quorum;
+pub mod commit_quorum;
 pub(super) mod connection;
 pub mod databases;
 pub(super) mod fence;

@@ -39,15 +39,13 @@ fn all<'a>(view: &View<'a>) -> Vec<(&'a ReplicaName, &'a DatabaseName)> {
     for (replica, facts, group) in observation.members() {
         let outside = facts.databases.iter().filter(|(name, database)| {
             !database.in_group
+                && !database.is_snapshot
                 && database.state == "ONLINE"
                 && !group.databases.contains_key(*name)
                 && !is_listed(name)
         });
         found.extend(outside.map(|(name, _)| (replica, name)));
     }
-    found.retain(|(_, name)| {
-        !observation.unlisted_databases.get(*name).is_some_and(|it| it.is_snapshot)
-    });
     found
 }
 

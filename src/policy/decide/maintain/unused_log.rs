@@ -15,8 +15,6 @@ use crate::{
     model::{DatabaseName, GroupRole, Message},
 };
 
-/// The mark from the beginning of a backup to `NUL` until its end is noted.
-pub const UNDER_WAY: &str = "under way";
 /// The log is freed once it takes this much of its room.
 const MAX_UNUSED_LOG_PERCENT: i64 = 25;
 /// A log that a backup has not freed is held for something else, and is tried again after this time.
@@ -38,11 +36,9 @@ fn is_overdue(backup: &LogBackup) -> bool {
 /// imported or restored brings the last backup of its source, whose chain has ended.
 fn is_backed_up_by_others(observation: &Observation, backup: &LogBackup) -> Option<bool> {
     let Some(last) = backup.last else { return Some(false) };
-    let is_of_source =
-        is_overdue(backup) && observation.created.is_some_and(|created| last < created.as_second());
-    let chain = backup.chain.as_ref()?;
-    let is_own = chain.mark.as_ref().is_some_and(|mark| *mark == chain.end || mark == UNDER_WAY);
-    Some(!is_own && !is_of_source)
+    let arrived = observation.record.as_ref().and_then(|record| record.cutover.as_ref()?.opened);
+    let is_of_source = arrived.is_some_and(|opened| last <= opened / 1_000);
+    Some(!backup.chain.as_ref()?.is_own && !is_of_source)
 }
 
 /// Whether the log takes so much room that it is to be freed.

@@ -285,6 +285,8 @@ pub struct DatabaseFacts {
     pub replicates: bool,
     #[serde(default)]
     pub is_contained: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_snapshot: bool,
     /// Whether DELAYED_DURABILITY is ALLOWED or FORCED.
     #[serde(default)]
     pub delays_durability: bool,

@@ -206,7 +206,6 @@ pub struct UnlistedDatabase {
     pub bytes: Option<i64>,
     /// Whether every user may open and write it, and it stays open.
     pub is_open: bool,
-    pub is_snapshot: bool,
     pub is_encrypted: bool,
 }
 
@@ -249,15 +248,15 @@ pub struct LogBackup {
     pub used_percent: i64,
     /// It is read only where a decision needs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub chain: Option<LogChain>,
+    pub chain: Option<LastLogBackup>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogChain {
+pub struct LastLogBackup {
     /// The LSN at which the last log backup ends.
     pub end: String,
-    /// Where Quorate's last backup to `NUL` ended.
-    pub mark: Option<String>,
+    /// Whether Quorate has taken it.
+    pub is_own: bool,
 }
 
 /// A step that has failed every time since it was first tried.

@@ -311,7 +311,7 @@ reasons! {
         "An availability database is missing from the primary.",
         "Never re-creates it.",
         "Restore it on the primary, or remove it from `spec.databases`.";
-    DatabaseNotInGroup: Stalled [Announced],
+    DatabaseNotInGroup: Stalled [Announced, Rank(8)],
         "A database exists on one instance only, and does not join the group by itself.",
         "Holds planned switchovers, updates and upgrades, and creates no empty database of that \
          name. An unplanned failover leaves it behind.",
@@ -628,6 +628,10 @@ reasons! {
         "Another tool has backed up the log of a database, but not for a day.",
         "Keeps the log, because freeing it would break that tool's chain of backups.",
         "Repair those backups, or set `spec.backup`.";
+    LoginsNotCopied: Warning [],
+        "An earlier version of Quorate has created the group, so its logins do not follow the primary.",
+        "Nothing: copying would overwrite the logins on secondaries.",
+        "Set `spec.serverObjects.logins`, and `agentJobs` if Agent is enabled.";
     UserWithoutLogin: Warning [],
         "A database has a user, or came with an owner, whose SID no login has.",
         "Nothing: a login of the same name may be somebody else's.",

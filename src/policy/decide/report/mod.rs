@@ -25,7 +25,7 @@ use super::{
     twin, volumes,
 };
 use crate::model::{
-    Message, Mode, ReplicaName,
+    Message, ReplicaName,
     condition::ConditionType,
     diagnosis::Diagnosis,
     quorum,
@@ -286,7 +286,7 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(Some(false), Reason::NotOnline, message);
     }
     // The cause of the error that clients get comes first.
-    if let Some(message) = below_commit_quorum(view) {
+    if let Some(message) = commit_quorum::shortfall(view) {
         return condition(Some(false), Reason::CommitQuorumLost, message);
     }
     if let Some(message) = held_log::full(view) {
@@ -306,27 +306,6 @@ fn available(view: &View<'_>, plan: &Plan, routed: bool) -> Condition {
         return condition(Some(false), Reason::DatabasesRestoring, message.into());
     }
     condition(Some(true), Reason::Healthy, format!("{} is primary", view.record.primary()).into())
-}
-
-/// Whether a new primary refuses writes as yet. `None`: it does not answer.
-pub fn blocks_writes(observation: &Observation) -> Option<bool> {
-    let view = View::of(observation).filter(View::primary_serves)?;
-    Some(databases::offline(&view).next().is_some() || below_commit_quorum(&view).is_some())
-}
-
-fn below_commit_quorum(view: &View<'_>) -> Option<Message> {
-    let own = view.primary()?;
-    let secondaries = own.members.iter().filter(|(name, _)| *name != view.record.primary());
-    let there = secondaries
-        .filter(|(name, member)| member.mode == Mode::Synchronous && own.synchronized(name))
-        .count() as u32;
-    (there < own.commit_quorum && !own.databases.is_empty()).then(|| {
-        let quorum = own.commit_quorum;
-        Message::from(format!(
-            "{there} synchronized secondaries, commit quorum {quorum}: writes get error 988 until \
-             {quorum} are synchronized"
-        ))
-    })
 }
 
 fn synchronization(

@@ -7,7 +7,7 @@ use crate::{
         diagnose::{View, list, utc},
         distributed::RUNNER,
         growth,
-        maintain::{geo_link, held_log, migration, routing, unlisted, unused_log},
+        maintain::{geo_link, held_log, housekeeping, migration, routing, unlisted, unused_log},
         managed::{self, spec_login},
         observation::Failing,
         progress,
@@ -82,11 +82,16 @@ pub fn warnings(view: &View<'_>) -> Vec<(Reason, Message)> {
     warn(Reason::DelayedDurability, delayed_durability(view));
     warn(Reason::VolumeNearlyFull, nearly_full(view));
     warn(Reason::RedoBlocked, progress::blocked_redo(view.observation));
-    warn(Reason::SecondariesLag, progress::readers_locked_out(view));
+    warn(Reason::SecondariesLag, housekeeping::readers_locked_out(view));
     warn(Reason::SeedingLacksRoom, held_log::lacks_room(view));
     warn(Reason::VolumePending, view.observation.pending_volume.clone().map(Message::from));
     warn(Reason::LogBackupOverdue, unused_log::overdue(view));
     warn(Reason::HistoryNotTrimmed, untrimmed(view));
+    let apart = Message::with_remedy(
+        "a login that is created or disabled with T-SQL stays so on one replica only, and is in no backup",
+        "set spec.serverObjects.logins to Synchronize, or to Ignore if that is intended",
+    );
+    warn(Reason::LoginsNotCopied, group.managed.keeps_logins_apart.then_some(apart));
     warn(Reason::ScriptUserLeft, script_users(view));
     warn(Reason::UserWithoutLogin, super::orphans::in_words(&view.observation.orphaned_users));
     warn(Reason::PasswordHasLineEnd, odd_passwords(view));

@@ -151,7 +151,7 @@ fn certificates(view: &View<'_>, _: &mut Election) -> PartPlan {
 fn new_databases(view: &View<'_>, _: &mut Election) -> PartPlan {
     PartPlan::work(databases::steps(view))
         .waits_as(Concern::Copies, Reason::Seeding, databases::being_added(view))
-        .waits_as(Concern::Outside, Reason::DatabaseNotInGroup, databases::withheld(view))
+        .waits_as(Concern::Copies, Reason::DatabaseNotInGroup, databases::withheld(view))
         .waits(Concern::Outside, unlisted::problem(view))
 }
 

@@ -221,6 +221,13 @@ fn planned(pair: &Pair<'_>, request: &LeaderRequest, is_own: bool) -> RequestVer
             "waiting until {name} on {twin} is less than {HANDOVER_LAG_THRESHOLD} s behind"
         ));
     }
+    let unlisted = list(pair.observation.unlisted_databases.keys()).filter(|_| !request.immediate);
+    if let Some(names) = unlisted {
+        return RequestVerdict::Wait(format!(
+            "waiting, because {names} is not in the group; see its condition Ready. {}",
+            pause::OVERRIDE
+        ));
+    }
     let sessions = primary.facts.sessions.iter().map(|(id, session)| (*id, session));
     let delay = pause::long_transaction(pair.view.record.primary(), sessions)
         .or_else(|| pause::queues(twin, &pair.link()?.1.databases));

@@ -41,6 +41,9 @@ pub struct ManagedSpec {
     pub settings: Option<BTreeMap<String, i64>>,
     /// The kinds that are copied from the primary, each with the names that are not.
     pub copied: BTreeMap<ObjectKind, Vec<String>>,
+    /// Whether logins are not copied only because an earlier version has created the group.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_logins_apart: bool,
     /// Names of scripts, in order, each with its Secret and key.
     pub scripts: Vec<(String, (String, String))>,
     /// The Secrets with certificates.
