@@ -1,5 +1,6 @@
 # A nightly job, replacing a SQL Server Agent job. It connects to orders-rw, so it follows every failover.
-# Login `shop` is one of spec.logins of the group, and Secret shop-db has its password.
+# Login `shop` is one of spec.logins of the group, with `connectionSecret: shop-db`. That Secret has the password
+# and the CA, also after a staged upgrade or a restore.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: orders-nightly, namespace: shop}
@@ -31,4 +32,4 @@ spec:
               resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               volumeMounts: [{name: ca, mountPath: /ca}]
-          volumes: [{name: ca, configMap: {name: orders-ca}}]
+          volumes: [{name: ca, secret: {secretName: shop-db, items: [{key: ca.crt, path: ca.crt}]}}]

@@ -67,10 +67,7 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
 /// disaster.
 fn apply(layout: &Layout, progress: Progress) -> Result<()> {
     let store = store::offer(layout, SHOP, progress)?;
-    let more = format!(
-        "  backup:\n    store: {store}\n    logIntervalSeconds: 30\n  restoreFrom: {{orCreate: \
-         true}}\n"
-    );
+    let more = format!("  backup:\n    store: {store}\n    logIntervalSeconds: 30\n");
     product::example(layout, &more)?;
     progress.say(
         "applied the bucket's Secret, and deploy/examples/three-synchronous.yaml with these lines:",

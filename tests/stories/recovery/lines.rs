@@ -44,6 +44,8 @@ async fn lost_beside_staging(seed: u64) -> (Stage, Stage, Bucket, BTreeSet<i64>,
     let key = stage.plane.api.find("secrets", "shop", "store").unwrap()["data"].clone();
     staging.with(("v1", "Secret"), ("staging", "store"), ("data", key));
     staging.apply();
+    assert!(says(&staging, "Stalled", "SeveralLines", 200).await.contains("restoreFrom.line"));
+    staging.change(|spec| spec["restoreFrom"]["line"] = line(&stage));
     says(&staging, "Recoverable", "Continuous", 200).await;
     staging
         .connection("person", "orders-rw.staging.svc")

@@ -35,7 +35,11 @@ async fn names_the_version(stage: &Stage) {
 
 /// The operator's statements and writes so far that have this in their names.
 fn effects(stage: &Stage, of: &str) -> usize {
-    stage.link("operator").effects.labels().iter().filter(|label| label.contains(of)).count()
+    // The administrator also reads the logins, and their snapshot.
+    let reads = ["SET LOCK_TIMEOUT", "quorate_objects') IS NOT NULL"];
+    let changes = |label: &&String| !reads.iter().any(|read| label.contains(read));
+    let labels = stage.link("operator").effects.labels();
+    labels.iter().filter(|label| label.contains(of)).filter(changes).count()
 }
 
 #[tokio::test(start_paused = true)]

@@ -560,7 +560,7 @@ reasons! {
         "Raise one of them, so that a rebuilt replica gets as much.";
     RedoBlocked: Warning [],
         "A secondary, twin or stage has redone nothing of its queue for more than a minute.",
-        "With `secondaryMaxLagSeconds`, keeps new readers away from such a secondary.",
+        "After `secondaryMaxLagSeconds`, keeps new readers away from such a secondary.",
         "End the query that blocks redo there.";
     SeedingLacksRoom: Warning [],
         "At the average rate of the log and that of a seeding, the log runs out of room before the \
