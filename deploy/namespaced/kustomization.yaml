@@ -5,6 +5,7 @@ kind: Kustomization
 resources:
   - ../../crds
   - ../base
+  - ../policies
 patches:
   - target: {kind: ClusterRole, name: quorate}
     options: {allowKindChange: true}

@@ -100,7 +100,7 @@ fn the_chart_installs_what_the_manifests_do() {
     compare(&chart("{}"), &everything);
     everything.extend(expected(&kubectl, "deploy/monitoring"));
     compare(&chart("monitoring.enabled=true"), &everything);
-    let one_namespace = r#"watchNamespace="shop",policies.enabled=false"#;
+    let one_namespace = r#"watchNamespace="shop""#;
     compare(&chart(one_namespace), &expected(&kubectl, "deploy/namespaced"));
 }
 

@@ -26,8 +26,8 @@ const MANIFESTS: [(&str, &str, &str); 5] = [
     (
         "policies.yaml",
         "policies",
-        "Who may do what with groups. install.yaml has it already. With install-namespaced.yaml, \
-         an administrator of the cluster applies it: kubectl apply --server-side -f policies.yaml",
+        "Who may do what with groups. Both installations have it already. To apply it alone: \
+         kubectl apply --server-side -f policies.yaml",
     ),
     (
         "monitoring.yaml",
