@@ -22,7 +22,15 @@ spec:
           containers:
             - name: sqlcmd
               image: mcr.microsoft.com/mssql/server:2025-CU10-ubuntu-24.04
-              command: [/opt/mssql-tools18/bin/sqlcmd, -b, -I, -S, "orders-$(REPLICA).orders-replicas.shop.svc", -d, orders, -U, maintenance, -Q]
+              command:
+                - sh
+                - -ec
+                # The primary's name tells which group has the database. That changes with each staged upgrade.
+                - |
+                  sql() { /opt/mssql-tools18/bin/sqlcmd -b -I -d orders -U maintenance "$@"; }
+                  primary=`sql -S "$HOST" -h -1 -W -Q "SET NOCOUNT ON; SELECT @@SERVERNAME"`
+                  group=${primary%-*}
+                  sql -S "$group-$REPLICA.$group-replicas.shop.svc" -Q "$0"
               args:
                 - |
                   DBCC CHECKDB WITH NO_INFOMSGS, ALL_ERRORMSGS;
@@ -44,6 +52,7 @@ spec:
                   END;
               env:
                 - {name: REPLICA, valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-completion-index']"}}}
+                - {name: HOST, valueFrom: {secretKeyRef: {name: orders-maintenance, key: host}}}
                 - {name: SQLCMDPASSWORD, valueFrom: {secretKeyRef: {name: orders-maintenance, key: password}}}
                 - {name: SSL_CERT_FILE, value: /ca/ca.crt}
               resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
