@@ -2458,14 +2458,14 @@ spec:
                           roles:
                             description: |-
                               The user's database roles, such as `db_datareader`. The user is removed from unlisted fixed
-                              roles, but stays in user-defined ones. `[]` means no fixed role. If unset, no role is changed.
+                              roles, but stays in user-defined ones. If unset, no role is changed. `[]` means no fixed
+                              role; in a group that was created by Quorate 0.0.5 or earlier, write `[public]` for that.
                             items:
                               maxLength: 128
                               minLength: 1
                               type: string
                             maxItems: 32
                             type: array
-                            x-kubernetes-list-type: set
                         required:
                         - name
                         type: object
@@ -5159,6 +5159,9 @@ spec:
                       message:
                         description: "Why nothing was restored: for a drill, its error."
                         type: string
+                      missingLogins:
+                        description: The users of the restored databases that would have no login after a disaster.
+                        type: string
                       pointInTime:
                         description: The restored point in time. Absent if nothing was restored.
                         format: date-time
@@ -5593,6 +5596,9 @@ spec:
                       from:
                         description: Namespace of the source group.
                         type: string
+                      hasCopiedPasswords:
+                        description: Whether a generated password may still be that of the source group.
+                        type: boolean
                       ignoresTwin:
                         description: >-
                           Whether `spec.twin` is ignored, because it was copied from the source and not
@@ -6638,10 +6644,12 @@ spec:
                       state:
                         description: |-
                           Who may connect. Closed: no client (in a rehearsal, on the detached replica only).
-                          AdminOnly: sa. Open: all clients. ReadOnly: all clients, on secondaries only.
+                          AdminOnly: sa. Open: all clients. Readers, and ReadOnly after a rollback: all clients, on
+                          secondaries only.
                         enum:
                         - Closed
                         - AdminOnly
+                        - Readers
                         - Open
                         - ReadOnly
                         type: string

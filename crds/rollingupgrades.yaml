@@ -66,6 +66,12 @@ spec:
                   If true, cancels the upgrade: production becomes writable again, and the stage is left
                   unchanged. Resetting it to false does not resume the attempt. Default: false.
                 type: boolean
+              allowStageWrites:
+                description: |-
+                  If true, the new version's application may write on the stage while the upgrade waits for
+                  its pods or for approval Switch. A rollback strands those rows there. Otherwise it can only
+                  read until the switch. Default: false.
+                type: boolean
               allowedDifferences:
                 description: |-
                   Fields of the stage's spec that are meant to differ from production's, such as `services`.
@@ -330,7 +336,7 @@ spec:
                     description: |-
                       What happens to the application pods that users have left, after the switch and after going
                       back. Keep: nothing, so open connections stay there. Restart: they are deleted once, and
-                      their clients reconnect to the online version. Default: Keep.
+                      their clients reconnect to the online version. Default: Restart, if there are endpoints.
                     enum:
                     - Keep
                     - Restart

@@ -7,7 +7,7 @@ metadata: {name: shop-v2-flyway, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop, database: orders, oldPods: Restart}
+  traffic: {service: shop, database: orders}
   rehearsal: First
   approvals: {start: Manual}
   script:
@@ -33,7 +33,7 @@ metadata: {name: shop-v2-liquibase, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop, database: orders, oldPods: Restart}
+  traffic: {service: shop, database: orders}
   rehearsal: First
   approvals: {start: Manual}
   script:
@@ -60,7 +60,7 @@ metadata: {name: shop-v2-goose, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop, database: orders, oldPods: Restart}
+  traffic: {service: shop, database: orders}
   rehearsal: First
   approvals: {start: Manual}
   script:
@@ -85,7 +85,7 @@ metadata: {name: shop-v2-grate, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop, database: orders, oldPods: Restart}
+  traffic: {service: shop, database: orders}
   rehearsal: First
   approvals: {start: Manual}
   script:
@@ -111,7 +111,7 @@ metadata: {name: shop-v2-sqlcmd, namespace: shop}
 spec:
   production: {availabilityGroup: orders, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2, endpoint: shop-v2}
-  traffic: {service: shop, database: orders, oldPods: Restart}
+  traffic: {service: shop, database: orders}
   rehearsal: First
   approvals: {start: Manual}
   script:

@@ -32,7 +32,7 @@ metadata: {name: shop-v2, namespace: shop}
 spec:
   production: {availabilityGroup: orders-east, endpoint: shop-v1}
   stage: {availabilityGroup: orders-v2-east, endpoint: shop-v2}
-  traffic: {service: shop, oldPods: Restart}
+  traffic: {service: shop}
   script: {configMap: {name: shop-v2-sql}}
   verify:
     - {database: orders, query: "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'", expect: "1"}

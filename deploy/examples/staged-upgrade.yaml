@@ -12,6 +12,7 @@ spec:
   synchronous: {replicas: 3}
   pod: {requireSpread: true}
   databases: [{name: orders}]
+  configuration: {sqlagent.enabled: true}
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}
 ---
@@ -32,7 +33,6 @@ spec:
   traffic:
     service: shop
     database: orders   # orders-rw and orders-ro follow the switch, for the old application too (docs/guides/upgrades.md)
-    oldPods: Restart   # so do clients with an open connection to shop-v1
   script: {configMap: {name: shop-v2-sql}}
   verify:
     - {database: orders, query: "SELECT COUNT(*) FROM sys.tables WHERE name = N'invoice'", expect: "1"}

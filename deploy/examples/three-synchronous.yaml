@@ -9,5 +9,6 @@ spec:
   synchronous: {replicas: 3}
   pod: {requireSpread: true}
   databases: [{name: orders}]
+  configuration: {sqlagent.enabled: true}
   storage: {size: 20Gi}
   resources: {requests: {cpu: "2", memory: 4Gi}, limits: {cpu: "2", memory: 4Gi}}

@@ -251,12 +251,13 @@ spec:
         spec.script.job requires permission to create jobs in this namespace
       reason: Forbidden
     - expression: >-
-        !has(dyn(object.spec).traffic.oldPods) || dyn(object.spec).traffic.oldPods != 'Restart'
+        !has(dyn(object.spec).production.endpoint)
+        || has(dyn(object.spec).traffic.oldPods) && dyn(object.spec).traffic.oldPods != 'Restart'
         || oldObject != null && dyn(object.spec).traffic == dyn(oldObject.spec).traffic
         || authorizer.group('').resource('pods').namespace(request.namespace)
         .check('delete').allowed()
       message: >-
-        spec.traffic.oldPods Restart requires permission to delete pods in this namespace
+        spec.traffic.oldPods Restart, the default, requires permission to delete pods in this namespace; otherwise set it to Keep
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -3,6 +3,7 @@
 
 use super::{
     backups::Backups,
+    contents::check,
     error::{BackupError, BackupResult},
     keys,
     pod::{BackupPod, LONG_STATEMENT_TIMEOUT},
@@ -12,7 +13,9 @@ use crate::{
     decide::backup::archive::drill_moment,
     model::{
         DatabaseName, Message,
-        backup::{BackupFault, JobOutcome, Restore, Source, SqlAddress},
+        backup::{
+            BackupFault, JobOutcome, JobResult, Restore, RestoredContents, Source, SqlAddress,
+        },
         upgrade::Verification,
     },
     sql::{
@@ -44,6 +47,7 @@ pub(super) async fn run(
     let backups = Backups::open(pod, &pod.order.group).await?;
     let mut spans = Vec::new();
     let history = backups.history(None, false)?;
+    let sids = check::saved_sids(&backups, &history).await?;
     for database in databases {
         spans.push(backups.of(&Source::latest(database), &history).await?.spans(database));
     }
@@ -84,7 +88,10 @@ pub(super) async fn run(
         verified(pod, at, verification).await.map_err(|error| error.during(&what))?;
         pod.log(format!("{what} passed"));
     }
-    Ok(JobOutcome::Done(done))
+    let lacking = check::users_without_login(&backups, at, databases, sids).await?;
+    let contents =
+        lacking.is_some().then(|| Box::new(RestoredContents { lacking, ..Default::default() }));
+    Ok(JobOutcome::Done(JobResult { contents, ..done }))
 }
 
 fn quoted(text: &str) -> String {

@@ -1,6 +1,7 @@
 //! The certificates of encrypted databases and backups.
 
 use super::{
+    contents::seal,
     error::{BackupError, BackupResult},
     pod::BackupPod,
 };
@@ -74,6 +75,12 @@ pub(super) async fn require(
     let what = format!("it needs certificate {missing:.40}");
     let remedy = "list its Secret in spec.encryption.certificates";
     Err(BackupError::with_remedy(BackupFault::KeyNotInBackup, what, remedy))
+}
+
+/// The keys that may open the logins and jobs in the store: one for each Secret that can be read.
+pub(super) fn sealing_keys(pod: &BackupPod) -> Vec<String> {
+    let given = |secret: &String| key_files::parse(|key| file(pod, secret, key)).ok();
+    pod.order.certificates.iter().filter_map(given).map(|given| seal::key_of(&given)).collect()
 }
 
 /// Installs the certificates on a drill's temporary instance. They come from the Secrets and not

@@ -121,7 +121,7 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
         );
         return Err(BackupError::new(BackupFault::BackupMissing, message));
     }
-    let Contents { order, objects, result } = Box::pin(complete(&backups, order)).await?;
+    let Contents { order, saved, result } = Box::pin(complete(&backups, order)).await?;
     if order.databases.is_empty() {
         return Err(BackupError::with_remedy(
             BackupFault::BackupMissing,
@@ -129,7 +129,7 @@ async fn round(pod: &BackupPod, order: &Restore, began: Instant) -> BackupResult
             "list the databases to restore",
         ));
     }
-    let delivery = result.has_objects.then(|| deliver(&objects));
+    let delivery = result.has_objects.then(|| deliver(&order.group, &saved));
     let work = RestoreWork { delivery, ..RestoreWork::new(pod, &order, &backups).await? };
     let ended = match order.on_all_replicas {
         true => Box::pin(work.for_cutover(began)).await,

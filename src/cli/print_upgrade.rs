@@ -11,9 +11,7 @@ use crate::{
         self, AvailabilityGroup,
         fields::{self, CopyPurpose},
         v1alpha1::{
-            AvailabilityGroupSpec,
-            availability_group::{Database, StageOf},
-            managed::Synchronization,
+            AvailabilityGroupSpec, availability_group::StageOf, managed::Synchronization,
             pods::DeletionPolicy,
         },
     },
@@ -150,7 +148,6 @@ pub async fn print_upgrade(
         "stage": { "availabilityGroup": group.name, "endpoint": wanted.new_endpoint },
         "traffic": {
             "service": wanted.service, "database": database,
-            "oldPods": wanted.old_endpoint.as_ref().map(|_| "Restart"),
         },
         "script": has_script.then(|| json!({ "configMap": files_to_run })),
         "rehearsal": "First",
@@ -273,8 +270,15 @@ fn stage_spec(
         objects.reinstate = None;
     }
     spec.databases.iter_mut().for_each(|database| database.restore_from = None);
-    // A database that is not listed would not be restored.
-    spec.databases.extend(production.unlisted_databases().map(Database::named));
+    // Production's ConfigMap with its CA goes when that is retired.
+    let [old, new] = [&name, &next(&name)].map(|group| json!(format!("{group}-ca")));
+    for volume in spec.pod.iter_mut().flat_map(|pod| &mut pod.volumes) {
+        if let Some(name) = volume.0.get_mut("configMap").and_then(|map| map.get_mut("name"))
+            && *name == old
+        {
+            *name = new.clone();
+        }
+    }
     if let Some(twin) = &mut spec.twin {
         let record = status.election.and_then(|election| election.twin);
         let record =

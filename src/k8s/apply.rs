@@ -10,9 +10,10 @@ use super::{
     read::data,
 };
 use crate::model::{metadata, name::hash};
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::api::{DeleteParams, PostParams};
 use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
 /// Annotation with the hash of what was applied.
 const APPLIED: &str = "quorate.dev/applied";
@@ -191,6 +192,22 @@ impl Kube {
     pub async fn own_secret(&self, wanted: &Value) -> Result<Option<Data>, Error> {
         let live = own(&self.of_manifest(wanted), wanted).await?;
         Ok(live.map(serde_json::from_value).transpose()?.map(data))
+    }
+
+    /// Sets some keys of a Secret of the group. A Secret that is missing, or belongs to another
+    /// group, is left to those who create it.
+    pub async fn set_keys(
+        &self,
+        secret: &Value,
+        values: &BTreeMap<&str, String>,
+    ) -> Result<(), Error> {
+        let object = self.of_manifest(secret);
+        if object.json().await?.is_none_or(|live| ours(secret, &live, &object.what).is_err()) {
+            return Ok(());
+        }
+        let data: BTreeMap<_, _> =
+            values.iter().map(|(key, text)| (key, ByteString(text.clone().into()))).collect();
+        object.merge(&json!({ "data": data })).await
     }
 
     /// Creates a Job, unless its owner has it already. One that has lost its owner, as in a restore

@@ -18,7 +18,7 @@ use crate::model::{
     Group, Mode, ReplicaName,
     backup::{
         ImportOrder, KEY_FOLDER, LOGIN, METRICS_PORT, ORDER, OWN_STORE_FOLDER, PodOrder, PodTask,
-        PredecessorOrder, STORE_FOLDER, SqlAddress, Store,
+        PredecessorOrder, Restore, SEALING_FOLDER, SEALING_KEY, STORE_FOLDER, SqlAddress, Store,
     },
     backup_spec::{Backup, Job, JobKind, login_secret},
     group::PodSettings,
@@ -58,11 +58,18 @@ pub(super) fn access_name(group: &Group) -> String {
 }
 
 /// The Secret with the authorities of the servers' certificates, and the administrator's password
-/// on each replica. Only Jobs that restore get those passwords.
-pub fn access(group: &Group, authorities: &str, admin: impl Fn(&ReplicaName) -> String) -> Value {
+/// on each replica. Only Jobs that restore get those passwords. The backup pod gets the key that
+/// seals logins and jobs.
+pub fn access(
+    group: &Group,
+    authorities: &str,
+    sealing_key: Option<String>,
+    admin: impl Fn(&ReplicaName) -> String,
+) -> Value {
     let mut data: BTreeMap<_, _> =
         with_data(group).map(|name| (name.as_str(), admin(name))).collect();
     data.insert("ca.crt", authorities.into());
+    data.extend(sealing_key.map(|key| (SEALING_KEY, key)));
     with(object(group, "v1", "Secret", &access_name(group), true), "stringData", json!(data))
 }
 
@@ -188,7 +195,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         task: task.clone(),
         certificates: group.managed.certificates.clone(),
         encrypts_with: group.managed.backup_certificate.clone(),
-        saves: group.managed.backed_up(),
+        saves: group.managed.copied.keys().copied().collect(),
         keeps_credential: own_store.is_some_and(|own| own.shares_credential_with(store)),
         predecessor: group.stage_of.as_ref().map(|stage_of| PredecessorOrder {
             group: stage_of.group.clone(),
@@ -256,12 +263,19 @@ fn template(group: &Group, component: &str, store: &Store, task: &PodTask) -> Va
         mounts.push(mount("own-store", OWN_STORE_FOLDER));
         volumes.push(json!({ "name": "own-store", "secret": secret }));
     }
-    // Only a drill gets private keys.
+    if matches!(task, PodTask::Stream(_)) && !order.certificates.is_empty() {
+        mounts.push(mount("sealing", SEALING_FOLDER));
+        // Backups must not wait for a certificate that cannot be read.
+        let optional = json!({ "secret": { "optional": true } });
+        volumes
+            .push(merged(secret_volume("sealing", &access_name(group), &[SEALING_KEY]), optional));
+    }
+    // Only Jobs that are administrators of an instance with the private keys get those.
     let (certificates, keys) = match task {
         PodTask::Stream(_) | PodTask::Once { .. } | PodTask::LogBackup | PodTask::Transfer(_) => {
             (order.encrypts_with.as_slice(), PUBLIC_KEYS.to_vec())
         }
-        PodTask::Drill { .. } => {
+        PodTask::Drill { .. } | PodTask::Restore(Restore { whole: Some(_), .. }) => {
             (order.certificates.as_slice(), [PUBLIC_KEYS.as_slice(), &PRIVATE_KEYS].concat())
         }
         PodTask::Restore(_) | PodTask::Import(_) | PodTask::Check(_) => Default::default(),

@@ -279,10 +279,8 @@ fn a_tenant_with_ten_thousand_objects_holds_up_nobody_and_takes_little_memory() 
 fn nodes_that_are_upgraded_one_after_another_wait_for_each_replica() {
     let _guards = (Namespace::new(NAMESPACE), Healed);
     apply(
-        &manifest().replace(
-            "  failover:",
-            "  configuration: {standin.catches_up_in: \"60\"}\n  failover:",
-        ),
+        &manifest()
+            .replace("  configuration: {", "  configuration: {standin.catches_up_in: \"60\", "),
     );
     wait_for_condition(300, &GROUP, "Ready", "True");
     let writer = Writer::start();

@@ -49,7 +49,9 @@ pub fn parse_upgrade(object: &RollingUpgrade) -> Result<DesiredUpgrade, FieldErr
         traffic: spec.traffic.service.clone(),
         extra_selector: extra_selector(&mut validator, &spec.traffic),
         database,
-        restarts_old_pods: spec.traffic.old_pods == Some(OldPods::Restart),
+        restarts_old_pods: spec.traffic.old_pods != Some(OldPods::Keep)
+            && spec.production.endpoint.is_some(),
+        allows_stage_writes: Some(spec.allow_stage_writes.unwrap_or_default()),
         transport: spec.transport,
         script,
         script_time: seconds(given.and_then(|own| own.timeout_seconds), DEFAULT_SCRIPT_SECONDS),

@@ -312,6 +312,9 @@ pub struct DrillStatus {
     pub restored: Restored,
     /// Hash of the drill's settings.
     pub settings: String,
+    /// The users of the restored databases that would have no login after a disaster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_logins: Option<String>,
 }
 
 /// An on-demand backup of all databases in a group. Deleting the object deletes no data.

@@ -138,6 +138,10 @@ pub struct RollingUpgradeSpec {
     /// If true, cancels the upgrade: production becomes writable again, and the stage is left
     /// unchanged. Resetting it to false does not resume the attempt. Default: false.
     pub abort: Option<bool>,
+    /// If true, the new version's application may write on the stage while the upgrade waits for
+    /// its pods or for approval Switch. A rollback strands those rows there. Otherwise it can only
+    /// read until the switch. Default: false.
+    pub allow_stage_writes: Option<bool>,
     /// With `abort`, routes users back to production after the switch; `abort` alone has no effect
     /// then. All writes to the stage since the switch are lost. After a rollback before the switch,
     /// it lets the next attempt drop client commits on the stage. Default: false.
@@ -180,18 +184,17 @@ pub struct Traffic {
     pub database: Option<String>,
     /// What happens to the application pods that users have left, after the switch and after going
     /// back. Keep: nothing, so open connections stay there. Restart: they are deleted once, and
-    /// their clients reconnect to the online version. Default: Keep.
+    /// their clients reconnect to the online version. Default: Restart, if there are endpoints.
     pub old_pods: Option<OldPods>,
 }
 
 /// What happens to the application pods that users have left.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, JsonSchema)]
 #[allow(
     missing_docs,
     reason = "the field explains them; descriptions of variants make no structural schema"
 )]
 pub enum OldPods {
-    #[default]
     Keep,
     Restart,
 }

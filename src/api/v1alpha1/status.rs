@@ -156,7 +156,8 @@ pub struct FenceStatus {
 #[serde(rename_all = "camelCase")]
 pub struct StageFenceStatus {
     /// Who may connect. Closed: no client (in a rehearsal, on the detached replica only).
-    /// AdminOnly: sa. Open: all clients. ReadOnly: all clients, on secondaries only.
+    /// AdminOnly: sa. Open: all clients. Readers, and ReadOnly after a rollback: all clients, on
+    /// secondaries only.
     pub state: StageState,
     /// When state AdminOnly or Open expires.
     pub until: Option<Time>,

@@ -1,7 +1,9 @@
 //! The databases, logins and jobs of a group, as its store describes them. The backup pod writes
 //! them, and the restore of a new group reads them.
 
+pub(super) mod check;
 pub(super) mod read;
+pub mod seal;
 pub(super) mod write;
 
 use super::{error::BackupResult, pod::BackupPod};

@@ -1,10 +1,11 @@
 //! Reads the contents that a new group gets back.
 
-use super::{folder, list};
+use super::{folder, list, seal};
 use crate::{
     backup::{
         backups::Backups,
         error::{BackupError, BackupResult},
+        keys::sealing_keys,
     },
     decide::backup::{
         contents::{ContentsFile, ContentsPart, to_restore},
@@ -13,10 +14,9 @@ use crate::{
     model::{
         DatabaseName,
         backup::{BackupFault, Restore, RestoredContents, Source},
-        managed::ImportedObjects,
         name::is_same,
     },
-    sql::backup::contents,
+    sql::backup::contents::{self, SavedObjects},
     store,
 };
 use jiff::Timestamp;
@@ -28,7 +28,7 @@ const MAX_NAME_BYTES: usize = 2_000;
 /// What a restore makes of its order.
 pub(in crate::backup) struct Contents {
     pub order: Restore,
-    pub objects: ImportedObjects,
+    pub saved: SavedObjects,
     pub result: RestoredContents,
 }
 
@@ -48,7 +48,7 @@ pub(in crate::backup) async fn complete(
     let pod = backups.pod;
     let mut found = Contents {
         order: order.clone(),
-        objects: ImportedObjects::new(),
+        saved: SavedObjects::default(),
         result: RestoredContents::default(),
     };
     let Some(whole) = order.whole.as_ref().filter(|_| order.group == pod.order.group) else {
@@ -103,13 +103,13 @@ pub(in crate::backup) async fn complete(
         }
     }
     if !whole.objects.is_empty() {
-        match reader.read(ContentsPart::Objects, contents::decode).await? {
+        match reader.objects().await? {
             Err(why) => lacking.push(format!("no logins and jobs were restored, because {why}")),
-            Ok(objects) => found.objects = objects,
+            Ok(saved) => found.saved = saved,
         }
-        found.objects.retain(|kind, items| whole.objects.contains(kind) && !items.is_empty());
+        found.saved.objects.retain(|kind, items| whole.objects.contains(kind) && !items.is_empty());
     }
-    found.result.has_objects = !found.objects.is_empty();
+    found.result.has_objects = !found.saved.objects.is_empty();
     found.result.lacking = (!lacking.is_empty()).then(|| format!("{:.600}", lacking.join("; ")));
     found.order.databases.retain(|name, _| !found.result.omitted.contains(name));
     for name in &found.result.added {
@@ -137,7 +137,26 @@ fn refuse_long_names(result: &RestoredContents) -> BackupResult<()> {
     ))
 }
 
+/// The logins and jobs that a restore would get now, or why it would get none. `None`: the backup
+/// pod has not written them yet.
+pub(in crate::backup) async fn newest_objects(
+    backups: &Backups<'_>,
+    history: &History,
+) -> BackupResult<Option<Result<SavedObjects, String>>> {
+    let files = backups.pod.retry(|| list(backups.pod, &backups.group)).await?;
+    if to_restore(&files, history, ContentsPart::Objects, None).is_none() {
+        return Ok(None);
+    }
+    let reader = ContentsReader { backups, files, history: history.clone(), moment: None };
+    reader.objects().await.map(Some)
+}
+
 impl ContentsReader<'_> {
+    async fn objects(&self) -> BackupResult<Result<SavedObjects, String>> {
+        let keys = sealing_keys(self.backups.pod);
+        self.read(ContentsPart::Objects, |file| contents::decode(&seal::open(&keys, file)?)).await
+    }
+
     /// The inner error says why the file is of no use. That stops no restore of the databases.
     async fn read<T>(
         &self,
@@ -157,7 +176,13 @@ impl ContentsReader<'_> {
                 answer => answer.map(Ok),
             })
         };
-        let damaged = || format!("{folder}/{name} is damaged");
+        let damaged = || match part {
+            ContentsPart::Databases => format!("{folder}/{name} is damaged"),
+            ContentsPart::Objects => format!(
+                "{folder}/{name} is damaged, or sealed with key files that \
+                 spec.encryption.certificates lacks"
+            ),
+        };
         Ok(pod.retry(get).await?.and_then(|bytes| decode(&bytes).ok_or_else(damaged)))
     }
 }

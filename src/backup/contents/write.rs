@@ -1,6 +1,6 @@
 //! Writes the contents of the group into its line, whenever they change.
 
-use super::{folder, list};
+use super::{folder, list, seal::seal};
 use crate::{
     backup::{
         database::{PrimaryProbe, StreamContext},
@@ -8,7 +8,7 @@ use crate::{
         pod::BackupPod,
     },
     decide::backup::contents::{ContentsFile, ContentsPart, replaced},
-    model::backup::{BackupFault, Problem},
+    model::backup::{BackupFault, Problem, SEALING_FOLDER, SEALING_KEY},
     sql::backup::contents,
 };
 use jiff::{SignedDuration, Timestamp};
@@ -19,6 +19,8 @@ use tokio::time::Instant;
 const OBJECT_READ_INTERVAL: Duration = Duration::from_secs(60);
 /// A file is written again this often, so that a lifecycle rule which spares the backups spares it.
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(7 * 24);
+/// Within this time the operator has derived the key, and the kubelet has brought it to the pod.
+const KEY_TIMEOUT: Duration = Duration::from_secs(180);
 
 struct Written {
     line: String,
@@ -32,11 +34,21 @@ struct ContentsWriter<'a> {
     shared: &'a StreamContext<'a>,
     written: BTreeMap<ContentsPart, Written>,
     objects_read: Option<Instant>,
+    /// The key that seals logins and jobs, as it was read last.
+    key: Option<Vec<u8>>,
+    began: Instant,
 }
 
 /// Never returns.
 pub(in crate::backup) async fn run(pod: &BackupPod, shared: &StreamContext<'_>) {
-    let mut writer = ContentsWriter { pod, shared, written: BTreeMap::new(), objects_read: None };
+    let mut writer = ContentsWriter {
+        pod,
+        shared,
+        written: BTreeMap::new(),
+        objects_read: None,
+        key: None,
+        began: Instant::now(),
+    };
     let mut probes = shared.observed.subscribe();
     while probes.changed().await.is_ok() {
         let (probe, line) = (probes.borrow().clone(), shared.line.borrow().clone());
@@ -65,10 +77,28 @@ impl ContentsWriter<'_> {
             objects = contents::read(&answer, kinds).map_err(BackupError::unreadable)?;
         }
         if let Some(objects) = objects {
-            self.write(line, ContentsPart::Objects, contents::encode(objects), probe).await?;
+            let file = self.sealed(contents::encode(objects))?;
+            self.write(line, ContentsPart::Objects, file, probe).await?;
         }
         self.objects_read = Some(Instant::now());
         Ok(())
+    }
+
+    /// The key is missing for a while after each start of an operator.
+    fn sealed(&mut self, plain: Vec<u8>) -> BackupResult<Vec<u8>> {
+        if self.pod.order.certificates.is_empty() || self.pod.order.saves.is_empty() {
+            return Ok(plain);
+        }
+        let key = (self.pod.world.read)(&format!("{SEALING_FOLDER}/{SEALING_KEY}")).ok();
+        self.key = key.filter(|key| !key.is_empty()).or(self.key.take());
+        self.key.as_ref().and_then(|key| seal(key, plain)).ok_or_else(|| {
+            let why =
+                "the certificate that seals it has not been read; see condition KeysAvailable";
+            match self.began.elapsed() < KEY_TIMEOUT {
+                true => BackupError::transient(why),
+                false => BackupError::new(BackupFault::BackupFailed, why),
+            }
+        })
     }
 
     async fn write(

@@ -19,7 +19,7 @@ use crate::{
     },
     model::{
         DatabaseName, Group, Message,
-        backup::{BackupKind, BackupReport, Coverage, JobResult, LOGIN},
+        backup::{BackupKind, BackupReport, Coverage, JobResult, RestoredContents},
         condition::ConditionType,
         diagnosis::Diagnosis,
         managed::ObjectKind,
@@ -88,6 +88,12 @@ pub fn known(status: Before<'_>, requests: &[Backup]) -> BackupFacts {
         at: drill.restored.at.0,
         settings: drill.settings.clone(),
         outcome: from_status(&drill.restored)
+            .map(|done| {
+                let lacking = drill.missing_logins.clone();
+                let contents =
+                    lacking.is_some().then(|| RestoredContents { lacking, ..Default::default() });
+                JobResult { contents: contents.map(Box::new), ..done }
+            })
             .ok_or_else(|| drill.restored.message.clone().unwrap_or_default().into()),
     };
     let recoverable = condition_of(status, ConditionType::Recoverable);
@@ -210,6 +216,7 @@ pub fn backup(observation: &Observation, before: Before<'_>) -> Option<GroupBack
     };
     let drill = drill::last(observation).map(|last| DrillStatus {
         restored: to_status(last.at, last.outcome.as_ref()),
+        missing_logins: last.outcome.as_ref().ok().and_then(JobResult::lacking).cloned(),
         settings: last.settings,
     });
     let status = GroupBackupStatus {
@@ -268,21 +275,16 @@ fn reported(
 
 /// What a restore after a disaster needs, or a user would miss, and the store does not have.
 fn not_backed_up(group: &Group) -> Vec<String> {
-    let (spec, saved) = (&group.managed, group.managed.backed_up());
+    let spec = &group.managed;
     let kinds = [
         (ObjectKind::Logins, "logins", true),
         (ObjectKind::Jobs, "agentJobs", group.pods.has_agent()),
     ];
-    let unsaved = kinds.into_iter().filter(|(kind, _, exists)| *exists && !saved.contains(kind));
-    let objects = unsaved.map(|(kind, field, _)| match spec.certificates.is_empty() {
-        true => format!("{kind} made with T-SQL, until spec.serverObjects.{field} is Synchronize"),
-        false => format!("{kind} made with T-SQL, because the group has certificates"),
+    let unsaved = kinds.into_iter().filter(|(kind, _, exists)| *exists && !spec.copies(*kind));
+    let objects = unsaved.map(|(kind, field, _)| {
+        format!("{kind} made with T-SQL, until spec.serverObjects.{field} is Synchronize")
     });
-    let of_logins = group.logins.iter().filter(|login| {
-        let is_generated =
-            login.connection.as_ref().is_some_and(|it| it.name == login.password_secret.0);
-        !is_generated && login.name.as_str() != LOGIN
-    });
+    let of_logins = group.logins.iter().filter(|login| !login.has_generated_password());
     let secrets: BTreeSet<_> = (group.backups.backup.iter().map(|backup| &backup.store.secret))
         .chain(&spec.certificates)
         .chain(spec.master_keys.values().map(|(secret, _)| secret))

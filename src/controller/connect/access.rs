@@ -232,6 +232,8 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
             trust,
             earlier: passwords::before(&own, known_passwords),
             own,
+            has_replaced_passwords: text(&ours, resources::REPLACED_IN).as_ref()
+                == Some(&group.namespace),
             sa,
             logins,
             version,
@@ -265,6 +267,7 @@ pub async fn publish(
     group: &Group,
     access: &Access,
     pods: &WatchedPods,
+    sealing_key: Option<String>,
 ) -> Result<(), Error> {
     let trust = &access.trust;
 
@@ -274,7 +277,8 @@ pub async fn publish(
     if let Some(secret) = access.own.admin.as_ref().filter(|_| group.backups.is_asked_for()) {
         let admin =
             |replica: &ReplicaName| password_on(replica.as_str(), secret).reveal().to_string();
-        kube.apply(&resources::backup::access(group, &trust.authorities(pods), admin)).await?;
+        let authorities = trust.authorities(pods);
+        kube.apply(&resources::backup::access(group, &authorities, sealing_key, admin)).await?;
     }
     Ok(())
 }

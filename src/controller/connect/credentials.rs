@@ -7,12 +7,13 @@ use super::{
     trust::Trust,
 };
 use crate::{
+    backup::contents::seal,
     controller::{
         runtime::{failures::Failures, requeue::UNDECIDED_RETRY_DELAY},
         shared::Shared,
         watch::{pod::WatchedPod, snapshot::Snapshot},
     },
-    decide::observation::Facts,
+    decide::observation::{Facts, managed::ManagedFacts},
     k8s::Kube,
     model::{
         Group, Message, ReplicaName,
@@ -69,6 +70,8 @@ pub struct Credentials {
     certificate: Option<(String, i64)>,
     /// The hash of the authorities that were published for clients since the Secrets were read.
     published: Option<String>,
+    /// The key that seals the logins and jobs in the store, as it was derived last.
+    sealing_key: Option<String>,
     /// The passwords that each instance accepted last, until it has received the present ones.
     accepted: BTreeMap<ReplicaName, Arc<Access>>,
     /// For each login, the last earlier versions of its Secret that had the present password.
@@ -166,6 +169,16 @@ impl Credentials {
         self.read = None;
     }
 
+    /// Every instance has the present passwords, and their Secret has no earlier ones any more.
+    pub fn forget_earlier(&mut self) {
+        if let Some(access) = &mut self.access {
+            Arc::make_mut(access).earlier.clear();
+        }
+        // A write of the history may have overtaken that step.
+        self.is_history_stored = false;
+        self.published = None;
+    }
+
     /// Why no pod may be made with the Secrets that this spec names.
     pub fn unusable_for_pods(&self, group: &Group) -> Option<Message> {
         let (admin, tls) = &self.checked;
@@ -240,10 +253,17 @@ impl Credentials {
         kube: &Kube,
         group: &Group,
         snapshot: &Snapshot,
+        managed: &ManagedFacts,
         failures: &mut Failures,
     ) {
         let Some(access) = &self.access else { return };
-        let authorities = Some(hash(&access.trust.authorities(&snapshot.pods)));
+        // Certificates are read only while a primary serves.
+        self.sealing_key = group
+            .managed
+            .sealing_certificate()
+            .and_then(|name| managed.given(name).map(seal::key_of).or(self.sealing_key.take()));
+        let authorities = access.trust.authorities(&snapshot.pods);
+        let authorities = Some(hash(&format!("{authorities}{:?}", self.sealing_key)));
         if group.paused || self.published == authorities {
             return;
         }
@@ -256,7 +276,8 @@ impl Credentials {
                 &of_passwords.and(of_trust),
             );
         }
-        let published = access::publish(kube, group, access, &snapshot.pods).await;
+        let published =
+            access::publish(kube, group, access, &snapshot.pods, self.sealing_key.clone()).await;
         failures.result("publishing its CA bundle", &published);
     }
 }

@@ -1,6 +1,7 @@
 //! Logs in to the instances of a group, and queries them.
 
 pub mod access;
+pub mod copied;
 pub mod credentials;
 pub mod instances;
 pub mod logs;

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     controller::{
-        connect::instances::Instances,
+        connect::{copied, instances::Instances},
         execute::{self, Ended, Executor, RunningStep, StepPosition, StepResult},
         runtime::{
             failures::{BACKOFF_THRESHOLD, Failures, GroupProgress},
@@ -197,7 +197,7 @@ async fn publish_own_state(
     let kube = &shared.kube;
     let group = &instances.group;
     update.store(kube, group, failures).await;
-    credentials.publish(kube, group, snapshot, failures).await;
+    credentials.publish(kube, group, snapshot, &observation.managed, failures).await;
     readers.twin.publish(shared, observation, instances, snapshot, failures).await;
     readers.image_checks.delete_old_jobs(kube, group);
     readers.placement_checks.delete_old_jobs(kube, group);
@@ -389,6 +389,15 @@ impl Executor for Actor<'_> {
                 let writer = self.state.readers.connection_secrets.writer.clone()?;
                 let new_password = resources::password(&(self.shared.random)());
                 Some(async move { writer.write(&name, &new_password).await }.boxed())
+            }
+            Step::ReplaceCopiedPasswords => {
+                let (kube, instances) = (self.shared.kube.clone(), self.instances.clone());
+                let random = self.shared.random.clone();
+                Some(async move { copied::replace(&kube, &instances, &*random).await }.boxed())
+            }
+            Step::ForgetEarlierPasswords => {
+                let (kube, instances) = (self.shared.kube.clone(), self.instances.clone());
+                Some(async move { copied::forget(&kube, &instances).await }.boxed())
             }
             _ => {
                 let copy = || Arc::new((self.writes.clone(), self.observation.clone()));

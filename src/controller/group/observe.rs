@@ -224,6 +224,11 @@ fn first_facts(
         spec_error: state.spec.error.clone(),
         ..Observation::new((**group).clone())
     };
+    if observation.record.as_ref().is_some_and(|record| record.cloned.is_some()) {
+        let upkeep = &mut observation.upkeep;
+        upkeep.has_replaced_passwords = access.is_some_and(|it| it.has_replaced_passwords);
+        upkeep.has_earlier_passwords = access.is_some_and(|it| !it.earlier.is_empty());
+    }
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);
     observation.space.was_just_expanded = state.expansion.is_recent();
     observation.backups.wrong_secrets.clone_from(&state.store_secrets.wrong);

@@ -33,6 +33,9 @@ use tokio::time::Instant;
 const ROUTINE_READ_WAIT_TIMEOUT: Duration = Duration::from_millis(100);
 /// A change that follows from an answer is sent within this time.
 const FOLLOW_UP_CHANGE_WINDOW: Duration = Duration::from_secs(1);
+/// How often secondaries are read while they have the primary's logins and jobs, and those stay the
+/// same. Each read costs a login. The probe shows a login that was created or dropped there sooner.
+const SECONDARY_READ_INTERVAL: Duration = Duration::from_mins(5);
 
 #[derive(Default)]
 pub struct ManagedReader {
@@ -40,8 +43,10 @@ pub struct ManagedReader {
     secrets: Background<ManagedSecrets>,
     /// The epoch, the generation, the kinds and the [`import_phase`] to which the answers belong.
     scope: (u64, i64, Vec<ObjectKind>, Option<bool>),
-    /// All replicas are read at once, so that none is set back to what the primary had earlier.
+    /// No secondary is read without the primary, so that none is set back to what that had earlier.
     read_at: Option<Instant>,
+    /// Whether only logins and jobs are read, and the last answers showed no difference.
+    are_alike: bool,
 }
 
 #[derive(Default)]
@@ -106,7 +111,10 @@ impl Reader for ManagedReader {
                 instance.circumstances = now;
                 instance.expire();
             }
-            if (is_routine || !instance.is_fresh()) && !changing.contains(name) {
+            let may_wait = self.are_alike
+                && name != view.record.primary()
+                && instance.answered_at.is_some_and(|at| at.elapsed() < SECONDARY_READ_INTERVAL);
+            if (is_routine && !may_wait || !instance.is_fresh()) && !changing.contains(name) {
                 instance
                     .reading
                     .get_or_insert_with(|| start(instances, &view, name, &self.scope.2));
@@ -114,10 +122,11 @@ impl Reader for ManagedReader {
         }
         let timeout = if is_routine { ROUTINE_READ_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
         let answers = join_all(self.instances.values_mut().map(async |it| {
-            if let Some(answer) = ended(&mut it.reading, timeout).await {
-                it.last = answer.ok();
-                it.answered_at = Some(Instant::now());
-            }
+            let answer = ended(&mut it.reading, timeout).await?.ok();
+            let has_changed = answer != it.last;
+            it.last = answer;
+            it.answered_at = Some(Instant::now());
+            Some(has_changed)
         }));
         let secrets = self.secrets.ask_and_wait(Duration::MAX, timeout, || {
             let kube = shared.kube.clone();
@@ -126,8 +135,20 @@ impl Reader for ManagedReader {
             let of_import = managed::imported::secret(observation).cloned();
             async move { secrets::read(&kube, &group, of_import, wall).await }
         });
-        tokio::join!(answers, secrets);
+        let (answers, _) = tokio::join!(answers, secrets);
+        let has_changed = answers.contains(&Some(true));
+        if has_changed && self.are_alike {
+            let skipped = self
+                .instances
+                .values_mut()
+                .zip(answers)
+                .filter(|(it, answer)| answer.is_none() && it.reading.is_none());
+            skipped.for_each(|(instance, _)| instance.expire());
+        }
         self.add_to(observation);
+        if has_changed || is_routine && !self.are_alike {
+            self.are_alike = View::of(observation).is_some_and(|view| managed::are_alike(&view));
+        }
     }
 }
 

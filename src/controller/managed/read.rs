@@ -5,8 +5,10 @@ use crate::{
     model::{
         ReplicaName,
         managed::{FoundObjects, ObjectKind},
+        passwords,
     },
     sql::{
+        backup::contents,
         managed::{self, tables},
         statement::managed::aside,
     },
@@ -50,4 +52,11 @@ pub async fn restored(
         found.restored.insert(kind, entries.into_iter().map(|(key, it)| (key, it.item)).collect());
     }
     Ok(())
+}
+
+/// What the spec of a group has taken away.
+pub async fn access(instances: &Instances, replica: &ReplicaName) -> Result<String, String> {
+    let query = aside(contents::passwords_query(&instances.group.name));
+    let answer = instances.run(replica, &query).await.map_err(|error| error.to_string())?;
+    Ok(passwords::inherited(contents::read_passwords(&answer)?.as_deref()))
 }

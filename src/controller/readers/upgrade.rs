@@ -97,7 +97,7 @@ fn has_open_stage(shared: &Shared, production: &ActiveUpgrade) -> bool {
         claim
             .filter(|claim| claim.uid == production.uid)
             .and_then(|claim| claim.stage_fence)
-            .is_some_and(|fence| fence.state != StageState::Closed)
+            .is_some_and(|fence| !matches!(fence.state, StageState::Closed | StageState::Readers))
     };
     production.slot == Slot::Production
         && !shared.stores.groups.within(&production.namespace, is_open).is_empty()

@@ -63,9 +63,10 @@ impl Logins {
         is_preparing: bool,
     ) {
         *self = Self { read_at: Some(Instant::now()), ..Self::default() };
-        let answers = join_all(
-            places.iter().map(|(slot, replica)| ask(instances.get(slot), replica, is_preparing)),
-        )
+        let answers = join_all(places.iter().map(|(slot, replica)| {
+            let reads_access = *slot == Slot::Production && !is_preparing;
+            ask(instances.get(slot), replica, is_preparing, reads_access)
+        }))
         .await;
         self.found = places.into_iter().zip(answers).collect();
     }
@@ -93,12 +94,16 @@ async fn ask(
     instances: Option<&Instances>,
     replica: &ReplicaName,
     is_preparing: bool,
+    reads_access: bool,
 ) -> Result<FoundObjects, String> {
     let instances = instances.ok_or("its group is gone")?;
     let mut found = FoundObjects::default();
     read::kind(instances, replica, ObjectKind::Logins, &mut found).await?;
     if is_preparing || instances.group.managed.copies(ObjectKind::Jobs) {
         read::kind(instances, replica, ObjectKind::Jobs, &mut found).await?;
+    }
+    if reads_access {
+        found.access = read::access(instances, replica).await?;
     }
     if let Some(logins) = &mut found.logins {
         let names = instances.group.logins.iter().map(|login| login.name.clone());

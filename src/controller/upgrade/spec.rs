@@ -2,7 +2,7 @@
 
 use super::finalizer;
 use crate::{
-    api::{self, RollingUpgrade},
+    api::{self, RollingUpgrade, v1alpha1::rolling_upgrade::OldPods},
     decide::{
         observation::upgrade::UpgradeStep,
         upgrade::{Reason, Record},
@@ -42,7 +42,15 @@ pub fn read(
     let attempt = record.as_ref().filter(|record| {
         record.step != UpgradeStep::RolledBack && record.cutover.leader().is_none()
     });
-    let parsed = api::parse_upgrade(object).map_err(|errors| errors.to_string());
+    let mut parsed = api::parse_upgrade(object).map_err(|errors| errors.to_string());
+    // An upgrade that format 5 has recorded keeps its defaults. Others would count as a change of
+    // its spec, which starts another attempt, and nobody was asked for the right to delete pods.
+    if let Ok(desired) = &mut parsed
+        && record.as_ref().is_some_and(|it| it.inputs.desired.allows_stage_writes.is_none())
+    {
+        desired.allows_stage_writes = object.spec.allow_stage_writes;
+        desired.restarts_old_pods = object.spec.traffic.old_pods == Some(OldPods::Restart);
+    }
     let Some(attempt) = attempt else { return Ok((record, parsed?, None)) };
     let frozen = attempt.inputs.desired.clone();
     let over = attempt.step == UpgradeStep::Succeeded;

@@ -73,7 +73,9 @@ pub enum LoginScope {
 pub fn login_scope(observation: &Observation) -> LoginScope {
     match (stage_role(observation), observation.stage_state()) {
         _ if !takes_writes(observation) || stays_empty(observation) => LoginScope::Nothing,
-        (None, _) | (Some(GroupRole::Stage), Some(StageState::Open)) => LoginScope::Everything,
+        (None, _) | (Some(GroupRole::Stage), Some(StageState::Open | StageState::Readers)) => {
+            LoginScope::Everything
+        }
         (Some(GroupRole::Stage), Some(_)) => LoginScope::Logins,
         (Some(GroupRole::Stage | GroupRole::Retired), _) => LoginScope::Nothing,
         _ if observation.has_had_databases() => LoginScope::Everything,

@@ -35,6 +35,9 @@ pub const SAS_TOKEN: &str = "sasToken";
 pub const STORE_AUTHORITIES: &str = "ca.crt";
 /// It has a folder for each Secret with a certificate.
 pub const KEY_FOLDER: &str = "/keys";
+/// The folder and the file in which the backup pod finds the key that seals logins and jobs.
+pub const SEALING_FOLDER: &str = "/sealing";
+pub const SEALING_KEY: &str = "sealing.key";
 /// The port on which the backup pod serves `/metrics`.
 pub const METRICS_PORT: u16 = 8080;
 /// The longest time between two writes of a [`BackupReport`], also during long statements.
@@ -540,6 +543,11 @@ pub fn size_in_words(bytes: u64) -> String {
 }
 
 impl JobResult {
+    /// What was not restored, and why.
+    pub fn lacking(&self) -> Option<&String> {
+        self.contents.as_ref()?.lacking.as_ref()
+    }
+
     /// "212 GB as of 2026-03-01T02:10:00Z in 38m 5s"
     pub fn in_words(&self) -> String {
         let took = jiff::SignedDuration::from_secs(i64::try_from(self.seconds).unwrap_or(i64::MAX));

@@ -172,6 +172,14 @@ pub struct Login {
     pub connection: Option<ConnectionSecret>,
 }
 
+impl Login {
+    /// Whether Quorate generates its password. Otherwise a user's Secret has it.
+    pub fn has_generated_password(&self) -> bool {
+        self.name.as_str() == super::backup::LOGIN
+            || self.connection.as_ref().is_some_and(|it| it.name == self.password_secret.0)
+    }
+}
+
 /// The Secret from which an application connects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConnectionSecret {

@@ -16,6 +16,9 @@ pub const SEPARATOR: &str = "; ";
 pub const REVOKED: &str = "revoked";
 /// The version of a database that the spec lists for a login.
 pub const GRANTED: &str = "granted";
+/// The version of a login's database that an earlier version of the group has closed. A restore may
+/// have opened it again.
+pub const INHERITED: &str = "inherited";
 
 /// The name of a login's entry. Quorate knows its logins by these names, so no login may pass for
 /// another one, or for [`OPERATOR`].
@@ -47,6 +50,16 @@ fn decode(name: &str) -> Option<String> {
 pub fn login_of(entry_name: &str) -> Option<LoginName> {
     let is_login = entry_name != OPERATOR && !entry_name.contains('@');
     LoginName::new(decode(entry_name).filter(|_| is_login)?).ok()
+}
+
+/// The entries about access that was taken away. They go with the logins into a group's next version
+/// and into its backups, so that listing the access again gives it back there, too.
+pub fn inherited(list: Option<&str>) -> String {
+    let entry = |(name, version): (&str, &str)| match access_of(name) {
+        Some(_) => (version != GRANTED).then(|| format!("{name} {INHERITED}")),
+        None => (version == REVOKED).then(|| format!("{name} {REVOKED}")),
+    };
+    Vec::from_iter(by_name(list).into_iter().filter_map(entry)).join(SEPARATOR)
 }
 
 /// The reverse of [`access_name`].
@@ -87,6 +100,12 @@ mod tests {
             assert!(name != OPERATOR && !name.contains([' ', ';']), "{name}");
             assert_eq!(login_of(&name).unwrap().as_str(), login);
         }
+    }
+
+    #[test]
+    fn only_what_was_taken_away_is_inherited() {
+        let list = "sa u/1; operator u/2; a u/3; b revoked; a@x granted; a@y revoked";
+        assert_eq!(inherited(Some(list)), "a@y inherited; b revoked");
     }
 
     #[test]

@@ -22,12 +22,15 @@ pub enum StageState {
     Closed,
     // `sa` gets in, to complete a script that has failed.
     AdminOnly,
+    // Before the switch. Clients can read on the secondaries.
+    Readers,
     Open,
     // The attempt was given up. Clients can read on the secondaries.
     ReadOnly,
 }
 
 impl StageState {
+    /// Whether clients get in on the primary.
     pub fn admits_clients(self) -> bool {
         matches!(self, Self::AdminOnly | Self::Open)
     }

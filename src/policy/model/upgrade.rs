@@ -194,6 +194,9 @@ pub struct DesiredUpgrade {
     /// Whether the application pods that users have left are restarted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarts_old_pods: bool,
+    /// Whether clients may write on the stage before the switch. `None`: up to format 5, they may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allows_stage_writes: Option<bool>,
     /// `None`: Preflight chooses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<TransportKind>,

@@ -37,7 +37,7 @@
 //! | `SELECT ON master.dbo.quorate` | epoch and settled election |
 //! | `SELECT ON master.dbo.quorate_format` | the format of the instance |
 
-mod access;
+pub(super) mod access;
 pub mod backup_history;
 pub mod backup_login;
 mod batch;
@@ -210,6 +210,8 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::UpdateBackupStatus { .. }
         | Step::WriteConnectionSecret(_)
         | Step::DeleteConnectionSecret(_)
+        | Step::ReplaceCopiedPasswords
+        | Step::ForgetEarlierPasswords
         | Step::ResizeClaims(_)
         | Step::RetryPods(_)
         | Step::EmitEvent { .. } => Err(Unbuildable::NotSql),

@@ -129,6 +129,7 @@ impl World {
             traffic: Some("shop".into()),
             database: None,
             restarts_old_pods: false,
+            allows_stage_writes: Some(true),
             script: upgrade::Script::Files {
                 config_map: "shop-v2-sql".into(),
                 database: None,

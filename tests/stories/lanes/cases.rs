@@ -71,7 +71,8 @@ impl Case {
 }
 
 /// The kinds that have no case, and why.
-pub const NOT_PLAYED: [(&[&str], &str); 8] = [
+pub const NOT_PLAYED: [(&[&str], &str); 9] = [
+    (&["ReplaceCopiedPasswords", "ForgetEarlierPasswords"], "only a new clone gets them"),
     (
         &["StoreEpoch", "StopEndpoint", "Offline", "FollowEarly", "Failover"],
         "an election takes them, and the five pieces of work need the primary that it brings",

@@ -85,7 +85,9 @@ pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
             format!("the last drill ended at {}; {}", last.at, next()).into(),
         ),
         Ok(done) => {
-            (Reason::DrillSucceeded, format!("restored and checked {}", done.in_words()).into())
+            let lacking = done.lacking().map(|why| format!("; {why}")).unwrap_or_default();
+            let message = format!("restored and checked {}{lacking}", done.in_words());
+            (Reason::DrillSucceeded, message.into())
         }
     })
 }

@@ -117,8 +117,8 @@ reasons! {
         "Databases were restored.",
         "Adds them to the group.";
     NothingRestored: Warning [],
-        "`spec.restoreFrom` had no effect: the bucket has no such group and `orCreate` is true, \
-         or the volumes already had the databases.",
+        "Nothing was restored: the store has no backups of the group, or the volumes already had \
+         the databases. It is a warning only with `restoreFrom.pointInTime`.",
         "Continues without a restore.",
         "Nothing for a new group. After a disaster, check `store.path`, which defaults to the \
          namespace.";

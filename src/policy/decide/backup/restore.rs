@@ -83,7 +83,7 @@ fn all_together(observation: &Observation, from: &RestoreFrom) -> Restore {
             line: from.line.clone(),
             ignored: ignored.map(|database| database.name.clone()).collect(),
             may_be_outdated: from.is_default && observation.twin_spec().is_some(),
-            objects: observation.group.managed.backed_up(),
+            objects: observation.group.managed.copied.keys().copied().collect(),
         }),
     }
 }

@@ -116,7 +116,12 @@ fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> 
     if databases::are_all_restoring(view) {
         return Some(false);
     }
-    if is_closed_stage(view) && view.observation.stage_state() != Some(StageState::ReadOnly) {
+    if is_closed_stage(view)
+        && !matches!(
+            view.observation.stage_state(),
+            Some(StageState::ReadOnly | StageState::Readers)
+        )
+    {
         return Some(false);
     }
     let has_reader = view.observation.routed.readable.iter().any(|name| {

@@ -5,12 +5,13 @@ use super::fence;
 use crate::{
     decide::{
         Observation, Reason, Step,
+        backup::restore,
         desired::{self, LoginScope},
     },
     model::{
         DatabaseName, Login, LoginName, ReplicaName, backup,
         name::is_same,
-        passwords::{GRANTED, REVOKED, access_name, access_of, by_name, login_of},
+        passwords::{GRANTED, INHERITED, REVOKED, access_name, access_of, by_name, login_of},
     },
 };
 use std::collections::BTreeMap;
@@ -29,6 +30,11 @@ fn lists(login: &Login, name: &DatabaseName) -> bool {
 /// The application login that an entry is for.
 fn application(entry: &str) -> Option<LoginName> {
     login_of(entry).filter(|login| !["sa", backup::LOGIN].contains(&login.as_str()))
+}
+
+/// Whether the logins and databases of a restore are still to come.
+pub fn is_too_early(observation: &Observation) -> bool {
+    restore::is_new(observation) || observation.running_cutover().is_some()
 }
 
 /// The entries that an instance's list has besides the passwords of readable Secrets. Only the
@@ -59,6 +65,7 @@ pub fn remembered(
 /// The steps for one instance. The spec alone decides, never a Secret that is missing.
 pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions<'_>) -> Vec<Step> {
     if observation.group.failover_only
+        || is_too_early(observation)
         || desired::login_scope(observation) != LoginScope::Everything
     {
         return vec![];
@@ -66,9 +73,8 @@ pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions
     let is_primary = observation.settled_primary() == Some(replica);
     let mut steps = Vec::new();
     for (entry, version) in stored {
-        let is_open = *version != REVOKED;
         if let Some(login) = application(entry)
-            && is_open
+            && *version != REVOKED
             && listed(observation, &login).is_none()
         {
             let message = format!("login {login} has left spec.logins, and is disabled");
@@ -79,7 +85,7 @@ pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions
         }
         // An upgrade would mistake a write behind its fence for a late commit.
         if is_primary && !fence::is_closed(observation) {
-            steps.extend(of_database(observation, replica, entry, is_open).into_iter().flatten());
+            steps.extend(of_database(observation, replica, entry, version).into_iter().flatten());
         }
     }
     steps
@@ -90,13 +96,14 @@ fn of_database(
     observation: &Observation,
     primary: &ReplicaName,
     entry: &str,
-    is_open: bool,
+    version: &str,
 ) -> Option<Vec<Step>> {
     let (login, database) = access_of(entry)?;
     let allowed = lists(listed(observation, &login)?, &database);
     let name = observation.spelled(&database);
     let is_online = observation.primary()?.databases.get(name)?.state == "ONLINE";
-    if allowed == is_open || !is_online {
+    let is_done = version != INHERITED && allowed == (version != REVOKED);
+    if is_done || !is_online {
         return None;
     }
     let message =

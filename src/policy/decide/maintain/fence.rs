@@ -169,6 +169,7 @@ pub fn in_words(observation: &Observation) -> Option<String> {
 fn wanted(observation: &Observation) -> Option<Fence> {
     twin::fence(observation)
         .or_else(|| given_up(observation))
+        .or_else(|| for_readers(observation))
         .or_else(|| {
             let fence = observation.upgrade.as_ref()?.fence.as_ref()?;
             match fence.state {
@@ -231,6 +232,14 @@ fn given_up(observation: &Observation) -> Option<Fence> {
         until: 0,
         allowed: fence.allowed.clone(),
     })
+}
+
+/// The fence of a stage on which the new version reads until the switch. It does not end by itself,
+/// because production's fence does.
+fn for_readers(observation: &Observation) -> Option<Fence> {
+    let fence = observation.upgrade.as_ref()?.stage_fence.as_ref()?;
+    (fence.state == StageState::Readers)
+        .then(|| Fence { allowed: fence.allowed.clone(), ..Fence::until_dropped(&[]) })
 }
 
 /// The fence that a replica of a stage needs while its upgrade runs.

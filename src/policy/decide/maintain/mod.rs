@@ -3,6 +3,7 @@
 mod access;
 pub mod commit_quorum;
 pub(super) mod connection;
+pub mod copied_passwords;
 pub mod databases;
 pub(super) mod fence;
 pub(super) mod housekeeping;

@@ -43,7 +43,9 @@ fn on_instance(
         let stored_version = stored_versions.get(name).or_else(alike).copied();
         let kept = if name == OPERATOR { Some(version) } else { stored_version };
         list.extend(kept.map(|kept| format!("{name} {kept}")));
+        let waits = stored_version == Some(REVOKED) && access::is_too_early(observation);
         if stored_version != Some(version)
+            && !waits
             && let Some(login) = login_of(name)
         {
             let (version, enables) = (version.into(), stored_version == Some(REVOKED));

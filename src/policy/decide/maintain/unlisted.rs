@@ -111,9 +111,10 @@ fn obstacle(view: &View<'_>, name: &DatabaseName) -> Option<String> {
 /// The databases to add now. A `Failover` waits for them, so it ends their delay.
 pub fn due<'a>(view: &View<'a>) -> Vec<&'a DatabaseName> {
     let observation = view.observation;
+    let is_awaited = observation.request.is_some() || observation.twin.request.is_some();
     let is_due = |name: &&DatabaseName| {
         let facts = observation.unlisted_databases.get(*name);
-        facts.is_some_and(|it| it.seen_for >= JOIN_DELAY || observation.request.is_some())
+        facts.is_some_and(|it| it.seen_for >= JOIN_DELAY || is_awaited)
             && obstacle(view, name).is_none()
     };
     on_primary(view).into_iter().filter(is_due).collect()

@@ -45,7 +45,7 @@ pub(super) fn may_bring(observation: &Observation, login: &LoginName) -> bool {
     let is_restoring = restore::is_new(observation)
         && observation.running_cutover().is_none()
         && !observation.has_no_backups_to_restore()
-        && observation.group.managed.backed_up().contains(&ObjectKind::Logins);
+        && observation.group.managed.copies(ObjectKind::Logins);
     // The next version of an import's Secret may have any login.
     secret(observation).is_some()
         || is_restoring

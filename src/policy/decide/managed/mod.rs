@@ -123,6 +123,14 @@ pub fn by_condition(view: &View<'_>) -> Vec<(ConditionType, Vec<Difference>)> {
     all
 }
 
+/// Whether the group has only logins and jobs, and every replica has just been seen with the same.
+pub fn are_alike(view: &View<'_>) -> bool {
+    let is_alike = |kind| {
+        matches!(kind, ObjectKind::Logins | ObjectKind::Jobs) && compare(view, kind).is_empty()
+    };
+    !is_busy(view.observation) && kinds(view.observation).into_iter().all(is_alike)
+}
+
 /// What applications would miss if this replica became primary now.
 pub fn lacking(view: &View<'_>, replica: &ReplicaName) -> Option<Difference> {
     let kinds = [ObjectKind::Certificates, ObjectKind::Logins, ObjectKind::Jobs].into_iter();

@@ -12,7 +12,10 @@ use crate::{
         observation::{DatabaseUser, Facts},
         role,
     },
-    model::{DatabaseName, GroupRole, Login, Message, ReplicaName, backup, group::unwanted_roles},
+    model::{
+        DatabaseName, GroupRole, Login, Message, ReplicaName, backup, group::unwanted_roles,
+        stage_fence::StageState,
+    },
 };
 use std::collections::BTreeSet;
 
@@ -105,9 +108,10 @@ fn missing(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Differe
 fn users(view: &View<'_>, on_primary: &Facts, login: &Login) -> Option<Difference> {
     let name = &login.name;
     // While a fence is closed, the operator writes nothing to the databases. An upgrade would
-    // mistake it for a late commit.
-    let unlike =
-        unlike_users(on_primary, login).next().filter(|_| !fence::is_closed(view.observation));
+    // mistake it for a late commit. The readers of a stage need their users.
+    let may_write = !fence::is_closed(view.observation)
+        || view.observation.stage_state() == Some(StageState::Readers);
+    let unlike = unlike_users(on_primary, login).next().filter(|_| may_write);
     let absent = login.databases.keys().find(|name| !on_primary.databases.contains_key(*name));
     let message = match absent {
         Some(database) => format!(

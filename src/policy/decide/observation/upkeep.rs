@@ -15,6 +15,13 @@ pub struct UpkeepFacts {
     pub unread_secrets: BTreeSet<String>,
     /// Connection Secrets that no login of any group names.
     pub unused_secrets: BTreeSet<String>,
+    /// Whether the operator's Secret says that the passwords of a clone were replaced in this
+    /// namespace.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_replaced_passwords: bool,
+    /// Whether the operator still keeps earlier passwords of its own logins.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_earlier_passwords: bool,
     /// Replicas whose backup history in `msdb` is due to be trimmed.
     pub untrimmed: BTreeSet<ReplicaName>,
     /// Workloads that lack a pod, and whose controller was not asked recently to try again.

@@ -48,10 +48,11 @@ reasons! {
         "CREATE, then JOIN on every other replica.";
     Cloning: Note [],
         "The volumes were copied from a group in another namespace.",
-        "Stops the endpoints, waits for every instance, and creates an independent group.",
+        "Stops the endpoints, waits for every instance, creates an independent group, and replaces \
+         the generated passwords.",
         "If it persists, start the named instance. See `docs/guides/snapshots.md`.";
     Cloned: Note [],
-        "A clone has its own availability group, addresses and certificates.",
+        "A clone has its own availability group, addresses, certificates or passwords.",
         "Seeds the secondaries.",
         "Give clients the new CA certificate.";
     CloneIncomplete: Stalled [],

@@ -9,7 +9,7 @@ use crate::{
         diagnose::View,
         failover::unhealthy,
         maintain::{
-            commit_quorum, databases, fence, geo_link, held_log,
+            commit_quorum, copied_passwords, databases, fence, geo_link, held_log,
             housekeeping::{self, is_stored, store_settled},
             membership, old_links, partial_copies, passwords, rejoin, removed, requirements,
             routing, session_timeout, setup, suspended, unlisted, unused_log,
@@ -48,6 +48,7 @@ pub const PARTS: &[(Runs, PlanPart)] = &[
     (Runs::Always, late_commits),
     (Runs::Always, suspended_copies),
     (Runs::Always, partial_copies::plan),
+    (Runs::WithSpec, copied_passwords::plan),
     (Runs::Always, stored_record),
     (Runs::WithSpec, certificates),
     (Runs::WithSpec, new_databases),

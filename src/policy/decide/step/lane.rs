@@ -97,6 +97,9 @@ impl PlanStep for Step {
             Self::Label { replica, .. } | Self::SetReadiness { replica, .. } => {
                 (format!("pod {replica}"), Needs::Nothing)
             }
+            Self::ReplaceCopiedPasswords | Self::ForgetEarlierPasswords => {
+                ("copied passwords".into(), Needs::Nothing)
+            }
             Self::RetryPods(_) => ("missing pods".into(), Needs::Nothing),
             Self::CheckImage(_) | Self::CheckPlacement(_) => ("update".into(), Needs::Nothing),
             Self::ResizeClaims(_) => ("volume sizes".into(), Needs::Nothing),

@@ -289,6 +289,10 @@ pub enum Step {
     WriteConnectionSecret(String),
     /// Delete a connection Secret that no login names.
     DeleteConnectionSecret(String),
+    /// Put new passwords into the generated Secrets of a clone.
+    ReplaceCopiedPasswords,
+    /// Remove the earlier passwords of the operator's logins from their Secret.
+    ForgetEarlierPasswords,
     /// Delete a batch of old entries of Quorate's own backups from `msdb`.
     TrimHistory { replica: ReplicaName, retention_days: u32 },
     /// Request other sizes for claims. A claim that is refused holds up none of the others.
@@ -472,6 +476,8 @@ impl Step {
             | Self::UpdateBackupStatus { .. }
             | Self::WriteConnectionSecret(_)
             | Self::DeleteConnectionSecret(_)
+            | Self::ReplaceCopiedPasswords
+            | Self::ForgetEarlierPasswords
             | Self::ResizeClaims(_)
             | Self::RetryPods(_)
             | Self::EmitEvent { .. } => None,

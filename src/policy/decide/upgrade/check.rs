@@ -31,6 +31,8 @@ checks! {
         the label `quorate.dev/traffic`. The Services of `spec.traffic.database` do not exist yet, \
         or are production's.";
     PodsNotSelected: "The pods of both endpoints have the labels of `spec.traffic.extraSelector`.";
+    PodsNeedDatabase: "If the stage has no readable secondary, a pod of the new version is ready \
+        without the database, or `spec.allowStageWrites` is true.";
     PortDiffers: "Your own traffic Service has no `targetPort` that only the old version serves.";
     SwitchRefused: "The API server admits, in a dry run, the Services and Jobs that are written once \
         production is read-only.";
@@ -58,10 +60,9 @@ checks! {
     DatabaseUnfit: "Every production database is writable, with FULL recovery and a log chain.";
     DatabaseOutside: "No replica of production has a database outside the group, which the new \
                       version would lack.";
-    DatabasesInSpec: "The stage lists no databases, or has `spec.stageOf` and lists all of \
-        production's.";
     StageTooSmall: "Each replica of the stage has room for production's data files.";
-    DatabaseInTheWay: "The stage has no databases on its instances.";
+    DatabaseInTheWay: "The stage has no databases on its instances, and lists none unless it has \
+        `spec.stageOf`.";
     LoginDiffers: "Logins on both sides have the same SID, which database users are mapped to, and \
         the same password Secret. With `spec.traffic.database`, `sa` has the same password.";
     KeysMissing: "The stage lists production's certificates, and has them on every replica. It lists \

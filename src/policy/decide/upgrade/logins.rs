@@ -70,6 +70,18 @@ pub fn steps(view: &UpgradeView<'_>) -> Vec<Action> {
     steps
 }
 
+/// Tells the stage which access production's spec has taken away, so that listing it again gives it
+/// back. A stage need not list production's logins, so omitting one takes nothing away.
+pub fn inherit_access(view: &UpgradeView<'_>) -> Vec<Action> {
+    let production =
+        view.production.primary_facts().and_then(|it| it.objects.as_ref()?.as_ref().ok());
+    let Some(access) = production.map(|it| &it.access).filter(|it| !it.is_empty()) else {
+        return vec![];
+    };
+    let change = || LinkStep::Managed(ObjectChange::InheritAccess(access.clone()));
+    view.stage.answering().map(|(name, _)| Action::Sql(at(view.stage, name), change())).collect()
+}
+
 /// Says why the stage is not known to let in whom production does.
 pub fn differ(view: &UpgradeView<'_>) -> Option<String> {
     if let Some(silent) = list(view.stage.silent()) {

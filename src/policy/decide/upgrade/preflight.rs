@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     decide::{diagnose::list, observation::upgrade::Progress},
-    model::{DatabaseName, FenceState, GroupRole, name::is_same, upgrade::FenceFacts},
+    model::{DatabaseName, FenceState, GroupRole, upgrade::FenceFacts},
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -120,6 +120,7 @@ fn problems(observation: &UpgradeObservation, transport: &dyn Transport) -> Vec<
         problems.extend(production_problems(production));
         if let Some(stage) = stage {
             problems.extend(copy_problems(production, stage));
+            problems.extend(unready_without_readers(observation, stage));
             problems.extend(differences::of_specs(observation, production, stage));
         }
     }
@@ -273,7 +274,6 @@ pub fn production_problems(group: &Participant) -> Vec<String> {
 /// The checks that are repeated once the stage has production's databases, each with its remedy.
 pub fn repeated(view: &UpgradeView<'_>) -> Vec<String> {
     let mut problems = production_problems(view.production);
-    problems.extend(unlisted_databases(view.production, view.stage));
     let transport = transport::of(view.record);
     problems.extend(transport.problems(view.observation, view.production, Some(view.stage)));
     problems.extend(differences::of_specs(view.observation, view.production, view.stage));
@@ -286,12 +286,10 @@ fn copy_problems(production: &Participant, copy: &Participant) -> Vec<String> {
     let subject = format!("spec.stage.availabilityGroup: {}", copy.name);
     let mut problems = Vec::new();
     if copy.databases > 0 && copy.objects.stage_of.is_none() {
-        problems.push(Check::DatabasesInSpec.says(format_args!(
+        problems.push(Check::DatabaseInTheWay.says(format_args!(
             "{subject} has databases in its spec, but will get production's; create it with \
              spec.stageOf, or without spec.databases"
         )));
-    } else {
-        problems.extend(unlisted_databases(production, copy));
     }
     let is_online = copy.objects.stage_of.is_some() && copy.role == Some(GroupRole::Production);
     if is_online && has_databases(copy) {
@@ -327,18 +325,21 @@ fn copy_problems(production: &Participant, copy: &Participant) -> Vec<String> {
     problems
 }
 
-/// Databases of production that a copy with `spec.databases` does not list.
-fn unlisted_databases(production: &Participant, copy: &Participant) -> Option<String> {
-    let is_listed = |name: &DatabaseName| {
-        copy.objects.databases.iter().any(|listed| is_same(listed.as_str(), name.as_str()))
-    };
-    let unlisted = list(production.group_databases().iter().filter(|name| !is_listed(name)));
-    let unlisted = unlisted.filter(|_| copy.databases > 0)?;
-    Some(Check::DatabasesInSpec.says(format_args!(
-        "spec.stage.availabilityGroup: {} would not restore {unlisted} after a disaster; add that to \
-         its spec.databases",
-        copy.name
-    )))
+/// Pods that need the database to become ready would keep production closed until its time is up.
+fn unready_without_readers(
+    observation: &UpgradeObservation,
+    stage: &Participant,
+) -> Option<String> {
+    let endpoint = observation.stage.endpoint.as_ref().filter(|it| it.pods > 0 && it.ready == 0)?;
+    let stays_closed =
+        observation.desired.allows_stage_writes == Some(false) && !stage.serves_reads_when_fenced();
+    stays_closed.then(|| {
+        Check::PodsNeedDatabase.says(format_args!(
+            "no pod of Service {} is ready, and {} has no secondary on which they could read \
+             before the switch; make them ready without the database, or set spec.allowStageWrites",
+            endpoint.name, stage.name
+        ))
+    })
 }
 
 /// Logins that exist on a copy with another SID than on production. They cannot be carried over,

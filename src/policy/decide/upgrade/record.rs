@@ -351,7 +351,11 @@ impl Record {
 
     /// Whether clients could write on the stage before the switch.
     pub fn has_opened_stage(&self) -> bool {
-        self.has_barrier() && self.stage.as_ref().is_none_or(|access| access.state.admits_clients())
+        self.has_barrier()
+            && self.stage.as_ref().is_none_or(|access| {
+                // The commits are recorded when `sa` is let in, too, which comes before readers.
+                access.state.admits_clients() || !access.commits.is_empty()
+            })
     }
 
     /// Whether a person gives up what clients have written on the stage of this attempt.

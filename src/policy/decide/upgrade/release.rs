@@ -72,10 +72,9 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
         return view.wait(Reason::Verifying, waits).wave(marks);
     }
     let unready = without_ready_pod(view);
-    // If nothing is waited for, the stage opens with the switch, and no rollback can leave rows on
-    // it.
+    // If nothing is waited for, the stage opens with the switch.
     let waits = unready.is_some() || !view.record.allows(Approval::Switch);
-    if waits && let Some(plan) = stage_fence::admit(view, StageState::Open, Reason::Verifying) {
+    if waits && let Some(plan) = stage_fence::admit_application(view, Reason::Verifying) {
         return plan;
     }
     if let Some(message) = unready {
@@ -92,7 +91,12 @@ pub fn verify(view: &UpgradeView<'_>) -> Plan {
 fn without_ready_pod(view: &UpgradeView<'_>) -> Option<String> {
     let endpoint =
         view.observation.stage.endpoint.as_ref().filter(|endpoint| endpoint.ready == 0)?;
-    let unready = || format!("0 of {} pods of Service {} are ready", endpoint.pods, endpoint.name);
+    let hint = match view.observation.desired.allows_stage_writes {
+        Some(false) => "; if they have to write for that, abort, and set spec.allowStageWrites",
+        _ => "",
+    };
+    let unready =
+        || format!("0 of {} pods of Service {} are ready{hint}", endpoint.pods, endpoint.name);
     Some(traffic::unselected_of([endpoint]).unwrap_or_else(unready))
 }
 
@@ -105,7 +109,7 @@ pub fn switch(view: &UpgradeView<'_>, window: ReadOnlyWindow, barrier: &Barrier)
             view.ask(Approval::Switch),
             view.production.fenced_state()
         );
-        let opens = stage_fence::admit(view, StageState::Open, Reason::Switching);
+        let opens = stage_fence::admit_application(view, Reason::Switching);
         return opens.unwrap_or_else(|| view.wait(Reason::AwaitingApproval, message));
     }
     // The approval may have taken long.
@@ -145,6 +149,7 @@ pub fn switch(view: &UpgradeView<'_>, window: ReadOnlyWindow, barrier: &Barrier)
         Record { cutover: Cutover::Switched(window, barrier.clone()), ..view.record.clone() };
     let opens = stage_fence::claim(&UpgradeView { record: &record, ..*view }, None);
     view.wait(Reason::Switching, "routing users to the stage")
+        .wave(logins::inherit_access(view))
         .record(record)
         .wave([view.claim(FenceState::Kept)])
         .wave(opens)
@@ -238,6 +243,9 @@ pub fn lead(view: &UpgradeView<'_>) -> Plan {
     {
         return view
             .wait(Reason::Switching, format!("waiting for {primary} to drop its logon trigger"));
+    }
+    if view.stage.primary().is_some() && view.stage.leads() && stage_fence::has_readers(view) {
+        return view.wait(Reason::Switching, "moving the stage's clients to its primary");
     }
     let steps = traffic::steps(view.observation, Slot::Stage);
     if !steps.is_empty() {

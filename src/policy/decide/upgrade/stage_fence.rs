@@ -10,7 +10,7 @@ use super::{
 use crate::{
     decide::{diagnose::list, distributed::ClientSession},
     model::{
-        ActiveUpgrade, DatabaseName, ReplicaName, Slot,
+        ActiveUpgrade, DatabaseName, FenceState, ReplicaName, Slot,
         stage_fence::{StageFence, StageState},
     },
 };
@@ -24,11 +24,38 @@ fn asked<'a>(view: &UpgradeView<'a>) -> Option<&'a StageFence> {
     view.stage_claim()?.stage_fence.as_ref()
 }
 
+fn is_read(view: &UpgradeView<'_>) -> bool {
+    asked(view).is_some_and(|fence| fence.state == StageState::Readers)
+}
+
+/// Whether clients of `-rw` may still be on the stage's secondaries, where they cannot write.
+pub fn has_readers(view: &UpgradeView<'_>) -> bool {
+    is_read(view) || view.stage_claim().is_some_and(|claim| claim.fence.is_some())
+}
+
+/// Lets the new version's application in, as far as the spec allows. `None`: that is done, or the
+/// stage has no secondary on which it could read.
+pub fn admit_application(view: &UpgradeView<'_>, reason: Reason) -> Option<Plan> {
+    if view.observation.desired.allows_stage_writes != Some(false) {
+        return admit(view, StageState::Open, reason);
+    }
+    let state = StageState::Readers;
+    let access = view.record.stage.as_ref().filter(|access| access.state != state)?;
+    let record =
+        Record { stage: Some(StageAccess { state, ..access.clone() }), ..view.record.clone() };
+    let plan = view.wait(reason, "letting readers onto the stage").record(record);
+    view.stage.serves_reads_when_fenced().then(|| plan.wave(claim(view, Some(state))))
+}
+
 /// Asks for a fence. The write that ends it at the switch also tells the stage that users come.
 /// `None`: that is done, or the group is not this upgrade's stage.
 pub fn claim(view: &UpgradeView<'_>, state: Option<StageState>) -> Option<Action> {
     let claim = view.stage_claim()?;
+    // Readers have come to the secondaries through `-rw`. The stage's loop ends their sessions as
+    // production's does after its fence was lifted.
+    let ends_readers = state.is_none() && is_read(view);
     let wanted = ActiveUpgrade {
+        fence: ends_readers.then(|| view.fence_of(FenceState::Lifted, 0)).or(claim.fence.clone()),
         stage_fence: state.map(|state| view.stage_fence(state)),
         switched: claim.switched || view.record.is_switched(),
         ..claim.clone()
@@ -74,17 +101,19 @@ fn concerned<'a>(view: &UpgradeView<'a>) -> impl Iterator<Item = (&'a ReplicaNam
 fn has_trigger(fence: &StageFence, facts: &LinkProbe) -> bool {
     facts.fence.as_ref().is_some_and(|trigger| {
         trigger.enabled
-            && if fence.state == StageState::ReadOnly {
-                trigger.lasts
-            } else {
-                trigger.mark == fence.mark()
+            && match fence.state {
+                StageState::ReadOnly => trigger.lasts,
+                // Each earlier trigger keeps applications from the primary, too.
+                StageState::Readers => true,
+                _ => trigger.mark == fence.mark(),
             }
     })
 }
 
 /// The sessions that the trigger would refuse.
 fn writers<'a>(fence: &StageFence, facts: &'a LinkProbe) -> BTreeMap<i64, &'a ClientSession> {
-    let is_reader = fence.state == StageState::ReadOnly && !facts.leads();
+    let is_reader =
+        matches!(fence.state, StageState::ReadOnly | StageState::Readers) && !facts.leads();
     let stays = |session: &ClientSession| {
         is_reader
             || session.rolling_back

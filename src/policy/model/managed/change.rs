@@ -42,6 +42,8 @@ pub enum ObjectChange {
         change: PrincipalChange,
         even_administrators: bool,
     },
+    /// Append production's [`super::FoundObjects::access`] to the stage's list of passwords.
+    InheritAccess(String),
     /// Create or replace a job, disabled.
     CopyAgentJob {
         name: String,
@@ -107,6 +109,9 @@ impl ObjectChange {
             Self::Configure { name, value } => format!("setting '{name}' to {value}"),
             Self::CarryLogin { login, .. } => format!("copying login {login}"),
             Self::ChangePrincipal { change, .. } => change.title(),
+            Self::InheritAccess(_) => {
+                "noting the access that production's spec has taken away".into()
+            }
             Self::CopyAgentJob { name, .. } => format!("copying job {name}"),
             Self::SetAgentJob { name, to: JobSwitch::Enabled, .. } => {
                 format!("enabling job {name}")

@@ -60,10 +60,9 @@ impl ManagedSpec {
         self.copied.contains_key(&kind)
     }
 
-    /// The kinds that backups hold. The file would be plain beside encrypted data, so a group with
-    /// certificates saves none.
-    pub fn backed_up(&self) -> Vec<ObjectKind> {
-        self.copied.keys().copied().filter(|_| self.certificates.is_empty()).collect()
+    /// The Secret with the certificate that seals the logins and jobs in the store.
+    pub fn sealing_certificate(&self) -> Option<&String> {
+        self.backup_certificate.as_ref().or(self.certificates.first())
     }
 
     pub fn excludes(&self, kind: ObjectKind, name: &str) -> bool {

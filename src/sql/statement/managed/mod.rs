@@ -61,6 +61,7 @@ pub fn batches(
         ObjectChange::ChangePrincipal { change, even_administrators } => {
             principal::change(change, *even_administrators)?
         }
+        ObjectChange::InheritAccess(entries) => super::access::inherit(group, entries),
         ObjectChange::CopyAgentJob { name, definition, is_held } => {
             job::copy(name, definition, *is_held)?
         }
