@@ -5,8 +5,8 @@ use crate::{
     recovery,
     releases::recording::Recording,
     stage::{
-        Setup, Stage, clients::direct_in, in_a_world_of_its_own, is_long, ledger::Told, seconds,
-        snapshots::Including, upgrade::SCRIPT,
+        Setup, Stage, budget, clients::direct_in, in_a_world_of_its_own, is_long, ledger::Told,
+        seconds, snapshots::Including, upgrade::SCRIPT,
     },
     twins::regions::Regions,
     world::effects::{EDGES, at_effects},
@@ -227,4 +227,48 @@ fn a_clone_from_the_middle_of_an_upgrade_leaves_that_upgrade_alone() {
             assert!(clone.group()["status"]["upgrade"].is_null());
         });
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_secret_of_a_ready_clone_has_a_password_of_its_original() {
+    budget(90_000);
+    let (original, _bucket) = recovery::protected(recovery::setup(2_316).spec(|spec| {
+        spec["logins"] = json!([{ "name": "shop", "connectionSecret": "shop-db" }]);
+    }))
+    .await;
+    let value = |namespace: &str, secret: &str, key: &str| {
+        String::from_utf8(original.host.secret(namespace, secret, key).unwrap()).unwrap()
+    };
+    let clone = clone_of(&original, Including::default());
+    clone.becomes_ready_within(seconds(400)).await;
+    let mut all = String::new();
+    for secret in clone.plane.api.all("secrets", "staging") {
+        let name = secret["metadata"]["name"].as_str().unwrap();
+        all.extend(
+            secret["data"].as_object().unwrap().keys().map(|key| value("staging", name, key)),
+        );
+    }
+    for (secret, key) in [
+        ("orders-admin", "password"),
+        ("orders-operator", "admin"),
+        ("orders-operator", "act"),
+        ("orders-operator", "look"),
+        ("orders-backup-login", "password"),
+        ("orders-backup-access", "orders-0"),
+        ("shop-db", "password"),
+    ] {
+        clone.check(!all.contains(&value("shop", secret, key)), &format!("it has {secret} {key}"));
+    }
+    for (login, secret) in [("sa", "orders-admin"), ("shop", "shop-db")] {
+        for namespace in ["shop", "staging"] {
+            let password = value(namespace, secret, "password");
+            let client = clone.connection_as("app", &clone.read_write(), login, &password);
+            let enters = client.in_master().run("SELECT 1").await.is_ok();
+            clone.check(enters == (namespace == "staging"), &format!("{login} of {namespace}"));
+        }
+    }
+    clone.stop("operator").await;
+    clone.start("operator");
+    clone.writes_rows(1).await;
+    clone.ends_well(seconds(180), vec![]).await;
 }

@@ -2,11 +2,14 @@
 //! manifest.
 
 use crate::{
+    objects::keys,
     recovery::{self, burn, protected, says},
     removed::dba,
-    stage::{Setup, Stage, budget, clients::direct, seconds},
+    stage::{Setup, Stage, budget, clients::direct, seconds, upgrade::SCRIPT},
+    upgrades::printed,
+    world::bucket::Bucket,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 const BILLING: &str = "CREATE DATABASE billing; EXEC (N'CREATE TABLE billing.dbo.ledger (id int); \
                        INSERT INTO billing.dbo.ledger VALUES (7);');";
@@ -74,7 +77,6 @@ async fn the_same_manifest_brings_the_whole_server_back_after_a_disaster() {
     budget(150_000);
     let setup = recovery::setup(12_503).spec(|spec| {
         spec["configuration"] = json!({ "sqlagent.enabled": "true" });
-        spec["serverObjects"] = json!({ "logins": "Synchronize", "agentJobs": "Synchronize" });
         spec["logins"] = json!([{ "name": "shop", "connectionSecret": "shop-db", "databases": [{ "name": "orders" }] }]);
     });
     let (stage, bucket) = protected(setup).await;
@@ -192,4 +194,108 @@ async fn logins_follow_the_primary() {
     switches_over(&stage, "orders-1").await;
     stage.pass(seconds(5)).await;
     stage.check(enters(&stage, "analyst").await && !enters(&stage, "leaked").await, "the logins");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_logins_of_a_group_with_a_certificate_are_sealed_and_come_back() {
+    budget(120_000);
+    let (stage, bucket) = protected(recovery::setup(12_509)).await;
+    dba(&stage, "orders-0", &format!("CREATE LOGIN analyst WITH PASSWORD = N'{PASSWORD}';")).await;
+    stage.pass(seconds(70)).await;
+    keys::give(&stage, &["one"]).await;
+    stage.pass(seconds(100)).await;
+    let files = Vec::from_iter(bucket.keys().into_iter().filter(|key| key.contains("_objects_")));
+    let [file] = files.as_slice() else { stage.fail(&format!("{files:?}")) };
+    let is_plain = String::from_utf8_lossy(&bucket.get(file).unwrap()).contains("analyst");
+    stage.check(!is_plain, "the file can be read without the certificate");
+    comes_back(&stage).await;
+    stage.check(enters(&stage, "analyst").await, "the login is back");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_drill_names_the_users_whose_logins_would_not_come_back_and_fails_on_a_damaged_list() {
+    budget(120_000);
+    let exclude = json!({ "exclude": { "logins": ["local"] } });
+    let setup = recovery::setup(12_510).spec(|spec| spec["serverObjects"] = exclude);
+    let (stage, bucket) = protected(setup).await;
+    for login in ["analyst", "local"] {
+        let create = format!("CREATE LOGIN {login} WITH PASSWORD = N'{PASSWORD}';");
+        dba(&stage, "orders-0", &format!("{create} USE orders; CREATE USER {login};")).await;
+    }
+    // A drill restores a moment after the last full backup.
+    stage.with(
+        ("quorate.dev/v1alpha1", "Backup"),
+        ("shop", "now"),
+        ("spec", json!({ "availabilityGroup": "orders" })),
+    );
+    stage.pass(seconds(200)).await;
+    stage.change(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 3 * * 0" }));
+    let message = says(&stage, "Proven", "DrillSucceeded", 200).await;
+    stage.check(message.contains("local in orders") && !message.contains("analyst"), &message);
+    for key in bucket.keys().iter().filter(|key| key.contains("_objects_")) {
+        bucket.put(key, "{\"log");
+    }
+    stage.change(|spec| spec["backup"]["drill"] = json!({ "schedule": "0 4 * * 0" }));
+    assert!(says(&stage, "Proven", "DrillFailed", 200).await.contains("is damaged"));
+}
+
+fn login(name: &str, databases: &Value) -> Value {
+    let password = json!({ "name": "passwords", "key": "password" });
+    json!({ "name": name, "passwordSecret": password, "databases": databases })
+}
+
+async fn readers(stage: &Stage) -> Vec<&'static str> {
+    let mut found = Vec::new();
+    for name in ["ann", "bob", "eve"] {
+        let client = stage.connection_as("app", &stage.read_write(), name, PASSWORD);
+        found.extend(client.rows().await.is_ok().then_some(name));
+    }
+    found
+}
+
+/// Ann has left the spec, Bob has lost his database, and Eve has both.
+async fn with_revoked_access(seed: u64) -> (Stage, Bucket, Value) {
+    let (stage, bucket) = protected(recovery::setup(seed)).await;
+    stage.with(
+        ("v1", "Secret"),
+        ("shop", "passwords"),
+        ("stringData", json!({ "password": PASSWORD })),
+    );
+    let reads = json!([{ "name": "orders", "roles": ["db_datareader"] }]);
+    let all = json!(["ann", "bob", "eve"].map(|name| login(name, &reads)));
+    stage.change(|spec| spec["logins"] = all.clone());
+    stage.writes_rows(1).await;
+    stage.pass(seconds(10)).await;
+    assert_eq!(readers(&stage).await, ["ann", "bob", "eve"]);
+    stage.change(|spec| spec["logins"] = json!([login("bob", &json!([])), login("eve", &reads)]));
+    stage.pass(seconds(100)).await;
+    (stage, bucket, all)
+}
+
+async fn a_revert_heals(stage: &Stage, all: Value) {
+    stage.change(|spec| spec["logins"] = all);
+    stage.pass(seconds(15)).await;
+    assert_eq!(readers(stage).await, ["ann", "bob", "eve"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn revoked_access_stays_revoked_through_a_disaster_and_a_revert_gives_it_back() {
+    budget(120_000);
+    let (stage, _bucket, all) = with_revoked_access(12_511).await;
+    comes_back(&stage).await;
+    assert_eq!(readers(&stage).await, ["eve"]);
+    a_revert_heals(&stage, all).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn revoked_access_stays_revoked_through_an_upgrade_and_a_revert_gives_it_back() {
+    budget(150_000);
+    let (stage, _bucket, all) = with_revoked_access(12_512).await;
+    let manifests = stage.printed_automatic(printed::of("orders")).await;
+    printed::apply(&stage, &manifests, SCRIPT);
+    printed::comes_to(&stage, &manifests[1], "Succeeded").await;
+    stage.apply_manifest(manifests[0].clone());
+    stage.pass(seconds(15)).await;
+    assert_eq!(readers(&stage).await, ["eve"]);
+    a_revert_heals(&stage, all).await;
 }

@@ -17,6 +17,7 @@ mod commands;
 mod connection_secrets;
 mod connections;
 mod crashes;
+mod dba;
 mod defaults;
 mod differences;
 mod everyday;

@@ -100,7 +100,7 @@ pub async fn burn(stage: &Stage) {
 /// The same for any group.
 pub async fn burn_group(stage: &Stage, group: &str) {
     let api = &stage.plane.api;
-    let pods = stage.pods().into_iter().map(|pod| pod.replacen("orders", group, 1));
+    let pods = stage.pods().into_iter().map(|pod| pod.replacen(&stage.name(), group, 1));
     api.remove("fire", "availabilitygroups", "shop", group, None);
     let ours = |plural: &str| {
         let is_ours = |object: &&std::sync::Arc<Value>| {

@@ -213,6 +213,8 @@ async fn a_secondary_whose_log_was_truncated_meanwhile_is_copied_again_and_that_
         Setup::new(86).switch(|switches| switches.log_held_for_absent_replicas = false),
     )
     .await;
+    // The event is sent for a seeding that lasts long enough for the status to show it.
+    stage.host.faults().set(|switches| switches.seeding_takes = seconds(10));
     let client = stage.client(1, OFTEN);
     stage.pass(seconds(2)).await;
     away_while_the_log_is_backed_up(&stage).await;

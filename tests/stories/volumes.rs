@@ -99,7 +99,9 @@ async fn a_claim_that_is_deleted_while_the_secondaries_stop_wakes_the_group() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replica_with_a_database_of_its_own_is_not_restarted_on_a_deleted_claim() {
-    let stage = Stage::ready(Setup::new(8_604)).await;
+    let stage =
+        Stage::ready(Setup::new(8_604).spec(|spec| spec["unlistedDatabases"] = "Ignore".into()))
+            .await;
     let uid = |stage: &Stage| {
         stage.plane.api.find("pods", "shop", "orders-2").unwrap()["metadata"]["uid"].clone()
     };

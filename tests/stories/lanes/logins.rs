@@ -138,6 +138,8 @@ async fn a_mistake_stays_reported_through_a_switchover() {
 #[tokio::test(start_paused = true)]
 async fn a_switchover_leads_to_no_replica_that_lacks_a_login() {
     let stage = with_three_logins(10_884).await;
+    // Otherwise the replica would get the primary's login with its former password.
+    stage.change(|spec| spec["serverObjects"] = json!({ "logins": "Ignore" }));
     login(&stage, "app", "tooplainword");
     warning(&stage, "StepFails").await;
     stage.loses_its_volume("orders-1");

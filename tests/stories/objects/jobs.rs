@@ -45,7 +45,11 @@ async fn a_replica_that_missed_changes_applies_them_before_it_runs_a_job() {
 #[tokio::test(start_paused = true)]
 async fn a_job_that_cannot_be_copied_is_named_and_holds_up_no_other() {
     let exclude = json!({ "agentJobs": ["Local"] });
-    let stage = ready(setup(5_641).spec(|spec| spec["serverObjects"]["exclude"] = exclude)).await;
+    let stage = ready(setup(5_641).spec(|spec| {
+        spec["serverObjects"]["exclude"] = exclude;
+        spec["unlistedDatabases"] = "Ignore".into();
+    }))
+    .await;
     run(&stage, "orders-0", "CREATE DATABASE tools").await;
     let jobs = [
         add_login("ann"),

@@ -313,7 +313,11 @@ async fn a_wrong_address_is_told_and_needs_no_new_card_when_it_is_taken_back() {
 
 #[tokio::test(start_paused = true)]
 async fn a_login_that_the_follower_cannot_get_is_told_and_administrators_do_not_cross() {
-    let regions = Regions::linked(Setup::new(1_309), "Asynchronous").await;
+    let regions = Regions::linked(
+        Setup::new(1_309).spec(|spec| spec["serverObjects"] = json!({ "logins": "Ignore" })),
+        "Asynchronous",
+    )
+    .await;
     let Regions { east, west, .. } = &regions;
     let run = async |stage: &Stage, text: &str| {
         let person = stage

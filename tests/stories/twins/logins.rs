@@ -1,7 +1,8 @@
-//! Who is shut out at the leader is shut out at the follower.
+//! Who is shut out at the leader is shut out at the follower, also if logins are not synchronized.
 
 use super::regions::*;
 use crate::stage::{Setup, Stage, clients::direct, seconds};
+use serde_json::json;
 
 const PASSWORD: &str = "Some-word-1";
 
@@ -29,7 +30,11 @@ async fn admitted(stage: &Stage) -> Vec<&'static str> {
 #[tokio::test(start_paused = true)]
 async fn logins_that_are_dropped_denied_renamed_or_created_again_follow_and_those_of_the_follower_stay()
  {
-    let regions = Regions::linked(Setup::new(1_390), "Asynchronous").await;
+    let regions = Regions::linked(
+        Setup::new(1_390).spec(|spec| spec["serverObjects"] = json!({ "logins": "Ignore" })),
+        "Asynchronous",
+    )
+    .await;
     let Regions { east, west, .. } = &regions;
     let create = |login: &str| format!("CREATE LOGIN {login} WITH PASSWORD = N'{PASSWORD}';");
     run(east, &["again", "denied", "dropped", "maiden"].map(create).concat()).await;

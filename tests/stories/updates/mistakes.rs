@@ -35,9 +35,10 @@ async fn first_pod_ends(stage: &Stage) {
     let ends = |stage: &Stage| {
         let pods = stage.of_group("pods", "orders");
         pods.iter().any(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
-            && stage.message("Ready").contains("restarts with the new")
     };
     stage.until("the first pod ends", seconds(60), ends).await;
+    let says_why = |stage: &Stage| stage.message("Ready").contains("with the new settings");
+    stage.until("the status says why", seconds(2), says_why).await;
 }
 
 #[tokio::test(start_paused = true)]

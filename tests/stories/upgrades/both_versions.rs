@@ -14,6 +14,7 @@ async fn both(seed: u64, script: &str) -> (Stage, Writer, Worker) {
 }
 
 fn manual(spec: &mut Value) {
+    spec["allowStageWrites"] = true.into();
     spec["approvals"] = json!({ "switch": "Manual" });
     spec["readOnly"]["maximumSeconds"] = 40.into();
 }
@@ -256,4 +257,26 @@ async fn a_rollback_during_the_promotion_leaves_a_stage_that_can_be_read() {
             &format!("after {tenths}: {rows:?}"),
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_new_version_can_only_read_until_the_switch_and_writes_right_after_it() {
+    budget(90_000);
+    let (stage, user, worker) = both(5_930, SCRIPT).await;
+    let switch = json!({ "switch": "Manual" });
+    stage.upgrade(|spec| spec["approvals"] = switch.clone());
+    assert!(stage.comes_to("Switching").await);
+    stage.pass(seconds(15)).await;
+    let pooled = stage.connection("new-application", "orders-v2-rw.shop.svc").kept();
+    pooled.run("SELECT COUNT(*) FROM dbo.invoice").await.unwrap();
+    stage.check(worker.acknowledged() == 0, "the stage takes writes before the switch");
+    stage.upgrade(|spec| (spec["approvals"], spec["approved"]) = (switch, json!(["Switch"])));
+    assert!(stage.comes_to("Soaking").await);
+    // The session on the secondary has ended, and the client notices that once.
+    let insert = "INSERT INTO dbo.invoice VALUES (1)";
+    if pooled.run(insert).await.is_err() {
+        pooled.run(insert).await.unwrap();
+    }
+    stage.ends_on_one_side(user).await;
+    worker.accounts(&stage).await;
 }

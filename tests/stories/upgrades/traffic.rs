@@ -210,3 +210,13 @@ async fn a_file_for_tests_is_refused_until_a_list_says_what_runs() {
         json!(["0002_reset.ENV.TEST.sql"])
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_old_application_is_restarted_without_any_option() {
+    let (stage, _user) = staged(8_819).await;
+    let old = uids(&stage, "shop-v1");
+    stage.upgrade(|_| {});
+    assert!(stage.comes_to("Soaking").await);
+    let is_new = |stage: &Stage| uids(stage, "shop-v1").is_disjoint(&old);
+    stage.until("restarted", seconds(5), is_new).await;
+}

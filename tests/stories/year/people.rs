@@ -113,18 +113,23 @@ impl Year<'_> {
         self.stage.start(&self.operator());
     }
 
-    /// A database on the primary alone is named, and outlasts failovers.
+    /// A database that cannot join is named, and outlasts a failover on the primary alone.
     pub(super) async fn create_database(&mut self) {
         let stage = self.stage;
         let name = format!("scratch_{}", self.next());
         let primary = stage.primary();
-        run(stage, &format!("CREATE DATABASE [{name}];")).await;
+        run(stage, &format!("CREATE DATABASE [{name}]; ALTER DATABASE [{name}] SET READ_ONLY;"))
+            .await;
         wait(stage, "a warning", |stage| {
             stage.events("DatabaseNotInGroup").concat().contains(&name)
         })
         .await;
-        self.failovers(2, 6).await;
-        wait(stage, "it is Ready", Stage::is_ready).await;
+        stage.kill(&primary);
+        stage.pass(seconds(30)).await;
+        wait(stage, "it is back", |stage| {
+            stage.group()["status"]["warnings"].to_string().contains(&name)
+        })
+        .await;
         let answer = stage
             .connection("dba", &direct(&primary))
             .in_master()
@@ -195,6 +200,7 @@ impl Year<'_> {
         // Nobody approves it, so the stage is open until the time is over.
         let switch = if self.random.chance(40) { "Manual" } else { "Automatic" };
         upgrade["spec"]["approvals"] = json!({ "switch": switch });
+        upgrade["spec"]["allowStageWrites"] = self.random.fork("writes").chance(50).into();
         upgrade["spec"]["readOnly"]["maximumSeconds"] = 90.into();
         if self.random.fork("transport").chance(50) {
             upgrade["spec"]["transport"] = "LogBackups".into();
