@@ -1,17 +1,30 @@
 //! A demo on one screen: orders are taken, everything is deleted, and one manifest later every
-//! order is back.
+//! order is back, with the login, the job and the database that somebody had made by hand.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use crate::cargo::Profile;
-use crate::demo::{check, installed, rows, watched, while_writing};
+use crate::demo::{check, client, installed, rows, watched, while_writing};
 use crate::error::Result;
 use crate::layout::Layout;
 use crate::product::{ORDERS, SHOP};
 use crate::progress::Progress;
 use crate::shell::{self, Look};
 use crate::{kubectl, product, store};
+
+const BY_HAND: &str = "CREATE LOGIN analyst WITH PASSWORD = N'Demo-word-1'; \
+                       EXEC msdb.dbo.sp_add_job @job_name = N'nightly'; CREATE DATABASE billing;";
+/// What was made by hand, each with a query that returns its name once it is back.
+const BACK: [(&str, &str); 3] = [
+    ("analyst", "SELECT name FROM sys.server_principals WHERE is_disabled = 0"),
+    ("nightly", "SELECT name FROM msdb.dbo.sysjobs WHERE enabled = 1"),
+    ("billing", "SELECT name FROM sys.databases WHERE state = 0"),
+];
+
+fn sql(layout: &Layout, text: &str) -> Result<String> {
+    shell::output(client(layout, "sql", ORDERS, None)?.arg(text))
+}
 
 pub(crate) fn run(layout: &Layout, progress: Progress) -> Result<()> {
     installed(layout, store::with_cluster, Profile::Unoptimized, progress, story)
@@ -32,9 +45,15 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
         "the bucket had no backups, so the group started empty; it is Recoverable, and a client \
          is writing",
     );
-    while_writing(layout, progress, || Ok(()))?;
-    progress.say("writes have stopped; the next log backup covers them within 30 s");
-    wait_for_log_backup(layout)?;
+    sql(layout, BY_HAND)?;
+    progress.say(
+        "made by hand: login analyst, job nightly, and database billing, which joins in a minute",
+    );
+    while_writing(layout, progress, || wait_for_billing(layout))?;
+    progress.say(
+        "writes have stopped; instead of waiting five minutes: kubectl quorate backup orders --log",
+    );
+    kubectl::output(layout, &["quorate", "backup", ORDERS, "-n", SHOP, "--log"])?;
     destroy(layout, progress)?;
     let began = Instant::now();
     apply(layout, progress)?;
@@ -53,6 +72,13 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
     );
     println!("Quorate {}.", kubectl::output(layout, &told)?);
     println!("{}", rows(&check(layout, ORDERS)?));
+    for (what, query) in BACK {
+        shell::wait_until(30, what, || {
+            let found = sql(layout, query)?;
+            Ok(Look::when(found.contains(what), found))
+        })?;
+    }
+    println!("Login analyst, job nightly and database billing are back, too.");
     println!("\nThe cluster is yours. Try:");
     println!(
         "  cargo lab kubectl describe ag {ORDERS} -n {SHOP}    # what was restored, and the \
@@ -67,7 +93,7 @@ fn story(layout: &Layout, progress: Progress) -> Result<()> {
 /// disaster.
 fn apply(layout: &Layout, progress: Progress) -> Result<()> {
     let store = store::offer(layout, SHOP, progress)?;
-    let more = format!("  backup:\n    store: {store}\n    logIntervalSeconds: 30\n");
+    let more = format!("  backup:\n    store: {store}\n");
     product::example(layout, &more)?;
     progress.say(
         "applied the bucket's Secret, and deploy/examples/three-synchronous.yaml with these lines:",
@@ -76,27 +102,14 @@ fn apply(layout: &Layout, progress: Progress) -> Result<()> {
     watched(layout, progress, |layout, _| product::wait_for_group(layout, 300)).map(drop)
 }
 
-/// Waits until the metrics of the backup pod say that everything up to now is in the bucket.
-fn wait_for_log_backup(layout: &Layout) -> Result<()> {
-    let began = Instant::now();
-    let pods = kubectl::output(
-        layout,
-        &["get", "pods", "-n", SHOP, "-o=jsonpath={.items[*].metadata.name}"],
-    )?;
-    let pod = pods
-        .split(' ')
-        .find(|pod| pod.starts_with(&format!("{ORDERS}-backup-")))
-        .unwrap_or_default();
-    let page = format!("--raw=/api/v1/namespaces/{SHOP}/pods/{pod}:8080/proxy/metrics");
-    shell::wait_until(120, "the next log backup", || {
+/// Waits until the new database is in the group, and has its first backup.
+fn wait_for_billing(layout: &Layout) -> Result<()> {
+    let shown = "-o=jsonpath={.status.databases[*].name} \
+                 {.status.conditions[?(@.type==\"Recoverable\")].status}";
+    shell::wait_until(240, "billing to be protected", || {
         sleep(Duration::from_secs(1));
-        let waited = began.elapsed().as_secs_f64();
-        let metrics = kubectl::output(layout, &["get", &page])?;
-        let line =
-            metrics.lines().find(|line| line.starts_with("quorate_backup_unprotected_seconds"));
-        let unprotected = line.and_then(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
-        // The metric has whole seconds.
-        Ok(Look::when(unprotected.is_some_and(|seconds| seconds + 1.0 < waited), metrics))
+        let status = kubectl::output(layout, &["get", "ag", ORDERS, "-n", SHOP, shown])?;
+        Ok(Look::when(status.contains("billing") && status.ends_with("True"), status))
     })
 }
 
