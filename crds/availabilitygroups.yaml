@@ -5584,6 +5584,11 @@ spec:
                   cloned:
                     description: Set if the volumes of the group were copied from another namespace.
                     properties:
+                      copiedPasswords:
+                        description: >-
+                          Identifies this cloning while a generated password may still be that of the
+                          source group.
+                        type: string
                       copies:
                         additionalProperties:
                           items:
@@ -5596,9 +5601,6 @@ spec:
                       from:
                         description: Namespace of the source group.
                         type: string
-                      hasCopiedPasswords:
-                        description: Whether a generated password may still be that of the source group.
-                        type: boolean
                       ignoresTwin:
                         description: >-
                           Whether `spec.twin` is ignored, because it was copied from the source and not

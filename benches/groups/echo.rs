@@ -22,6 +22,9 @@ use std::{
 const FRESH: Duration = Duration::from_millis(500);
 /// The columns of the operator's table that differ from group to group.
 const OWN: [&str; 2] = ["passwords", "settled"];
+/// A batch without these only reads.
+const WRITING_VERBS: [&str; 7] =
+    ["ALTER ", "BACKUP ", "CREATE ", "DELETE ", "DROP ", "INSERT ", "UPDATE "];
 
 /// A replica of the group whose answers are repeated.
 struct Model {
@@ -153,7 +156,7 @@ impl SqlSession for Echo {
         _: Vec<Parameter>,
         out: &'a mut (dyn FnMut(Output) + Send),
     ) {
-        if sql.starts_with("SELECT") {
+        if !WRITING_VERBS.iter().any(|verb| sql.contains(verb)) && !sql.starts_with(DIAGNOSTICS) {
             let answer = self.model.answer(sql.replace(&self.group, &self.model.group)).await;
             return answer.into_iter().for_each(|output| out(self.as_own(output)));
         }

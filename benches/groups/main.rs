@@ -1,5 +1,5 @@
 //! Measures what groups cost the operator: `cargo bench --bench groups -- 1 10 100 1000`, or
-//! `cargo lab bench`.
+//! `cargo lab bench`. `QUORATE_SPEC` may hold further fields of each spec, as JSON.
 //!
 //! The operator is a process of its own, which is measured. It reaches the API server and all
 //! instances over TCP. They run in this process, as in the simulation tests, but in real time.
@@ -12,7 +12,7 @@ mod operator;
 
 use operator::Process;
 use quorate_simulation::{stage, world};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use stage::{Setup, Stage, condition_of};
 use std::{
     ops::Range,
@@ -63,8 +63,12 @@ struct Bench {
 
 /// Measures with each of these numbers of groups, in this order.
 async fn measure(counts: &[usize]) -> Value {
-    let setup =
-        Setup::new(1).spec(|spec| spec["failover"] = json!({ "minimumIntervalSeconds": 0 }));
+    let more: Map<String, Value> =
+        std::env::var("QUORATE_SPEC").map_or(Map::new(), |it| serde_json::from_str(&it).unwrap());
+    let setup = Setup::new(1).spec(|spec| {
+        spec["failover"] = json!({ "minimumIntervalSeconds": 0 });
+        spec.as_object_mut().unwrap().extend(more);
+    });
     let (manifest, stage) = (setup.desired.clone(), Stage::empty(setup));
     stage.cluster.restarts_take(RESTART);
     let doors = doors::open(&stage.plane.api, &stage.net).await;

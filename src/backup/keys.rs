@@ -1,7 +1,6 @@
 //! The certificates of encrypted databases and backups.
 
 use super::{
-    contents::seal,
     error::{BackupError, BackupResult},
     pod::BackupPod,
 };
@@ -77,10 +76,16 @@ pub(super) async fn require(
     Err(BackupError::with_remedy(BackupFault::KeyNotInBackup, what, remedy))
 }
 
-/// The keys that may open the logins and jobs in the store: one for each Secret that can be read.
-pub(super) fn sealing_keys(pod: &BackupPod) -> Vec<String> {
-    let given = |secret: &String| key_files::parse(|key| file(pod, secret, key)).ok();
-    pod.order.certificates.iter().filter_map(given).map(|given| seal::key_of(&given)).collect()
+/// The keys that may open the logins and jobs in the store, and words about a Secret that gave none.
+pub(super) fn sealing_keys(pod: &BackupPod) -> (Vec<String>, Option<String>) {
+    let (mut keys, mut unread) = (Vec::new(), None);
+    for secret in &pod.order.certificates {
+        match key_files::parse(|key| file(pod, secret, key)) {
+            Ok(given) => keys.push(key_files::sealing_key(&given)),
+            Err(why) => unread = Some(format!("Secret {secret}, in which {}", why.cause())),
+        }
+    }
+    (keys, unread)
 }
 
 /// Installs the certificates on a drill's temporary instance. They come from the Secrets and not

@@ -11,7 +11,7 @@
 mod all_replicas;
 mod backups;
 mod check;
-pub mod contents;
+mod contents;
 mod copy;
 mod database;
 mod drill;

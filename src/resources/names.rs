@@ -33,8 +33,8 @@ pub const ONLY_COPIES: &str = "quorate.dev/only-copies";
 pub const PROTECTION: &str = "quorate.dev/deletion-protection";
 /// Key in the Secrets with earlier certificates and passwords.
 pub const HISTORY: &str = "history.json";
-/// Key of the operator's Secret with the namespace of the clone whose passwords were replaced.
-pub const REPLACED_IN: &str = "replaced-in";
+/// Key of the operator's Secret that names the cloning for which the passwords were replaced.
+pub const REPLACED_FOR: &str = "replaced-for";
 /// Condition type of the operator's readiness gate.
 pub const GATE: &str = "quorate.dev/ready";
 /// Label of StatefulSet pods with their own name.

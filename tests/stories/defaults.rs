@@ -67,7 +67,7 @@ async fn a_database_that_cannot_join_holds_a_switchover_and_is_never_replaced_by
     let is_withheld = |it: &Stage| it.message("Ready").contains("because orders-0 has a database");
     stage.until("it is not created", seconds(120), is_withheld).await;
     dba(&stage, "orders-0", "ALTER DATABASE billing SET READ_WRITE;").await;
-    stage.pass(seconds(20)).await;
+    stage.until("it has rejoined", seconds(90), |it| it.group()["status"]["synced"] == "2/2").await;
     switches_over(&stage, "orders-0").await;
     stage.check(has_billing(&stage).await && has_joined(&stage), "the real one has joined");
 }
@@ -208,7 +208,14 @@ async fn the_logins_of_a_group_with_a_certificate_are_sealed_and_come_back() {
     let [file] = files.as_slice() else { stage.fail(&format!("{files:?}")) };
     let is_plain = String::from_utf8_lossy(&bucket.get(file).unwrap()).contains("analyst");
     stage.check(!is_plain, "the file can be read without the certificate");
-    comes_back(&stage).await;
+    // The certificate comes late.
+    burn(&stage).await;
+    stage.plane.api.remove("fire", "secrets", "shop", "one", None);
+    stage.ledger.begins_again();
+    stage.apply();
+    stage.pass(seconds(60)).await;
+    keys::give_secret(&stage, "one");
+    stage.until("it is back", seconds(600), Stage::is_ready).await;
     stage.check(enters(&stage, "analyst").await, "the login is back");
 }
 
@@ -298,4 +305,39 @@ async fn revoked_access_stays_revoked_through_an_upgrade_and_a_revert_gives_it_b
     stage.pass(seconds(15)).await;
     assert_eq!(readers(&stage).await, ["eve"]);
     a_revert_heals(&stage, all).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upgrade_waits_while_its_stage_lists_a_login_that_production_has_revoked() {
+    budget(150_000);
+    let (stage, _bucket, all) = with_revoked_access(12_513).await;
+    let mut manifests = stage.printed_automatic(printed::of("orders")).await;
+    let printed_logins = manifests[0]["spec"]["logins"].clone();
+    manifests[0]["spec"]["logins"].as_array_mut().unwrap().push(all[0].clone());
+    printed::apply(&stage, &manifests, SCRIPT);
+    printed::says(&stage, &manifests[1], "login ann has left spec.logins of orders").await;
+    // Eve leaves only the new version.
+    manifests[0]["spec"]["logins"] = json!([printed_logins[0]]);
+    stage.apply_manifest(manifests[0].clone());
+    printed::comes_to(&stage, &manifests[1], "Succeeded").await;
+    stage.pass(seconds(15)).await;
+    assert_eq!(readers(&stage).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_that_was_disabled_in_a_later_line_stays_disabled_in_an_earlier_one() {
+    budget(150_000);
+    let (stage, _bucket) = protected(recovery::setup(12_514)).await;
+    dba(&stage, "orders-0", &format!("CREATE LOGIN leaked WITH PASSWORD = N'{PASSWORD}';")).await;
+    stage.pass(seconds(70)).await;
+    let first = stage.group()["status"]["backup"]["line"].clone();
+    comes_back(&stage).await;
+    stage.check(enters(&stage, "leaked").await, "the login is back");
+    dba(&stage, "orders-0", "ALTER LOGIN leaked DISABLE;").await;
+    stage.pass(seconds(100)).await;
+    burn(&stage).await;
+    stage.ledger.begins_again();
+    stage.change(|spec| spec["restoreFrom"] = json!({ "line": first }));
+    stage.until("it is back", seconds(240), Stage::is_ready).await;
+    stage.check(!enters(&stage, "leaked").await, "the login works again");
 }

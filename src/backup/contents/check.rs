@@ -52,6 +52,8 @@ pub(in crate::backup) async fn users_without_login(
     databases: &[DatabaseName],
     sids: Option<BTreeSet<String>>,
 ) -> BackupResult<Option<String>> {
+    // `status.backup.notBackedUp` names logins that are not saved at all.
+    let Some(sids) = sids else { return Ok(None) };
     let pod = backups.pod;
     let mut names = Vec::new();
     for database in databases {
@@ -62,8 +64,7 @@ pub(in crate::backup) async fn users_without_login(
         };
         let answer = pod.send(&target, &orphans::query(), LONG_STATEMENT_TIMEOUT).await?;
         let users = orphans::read(database, &answer).map_err(BackupError::unreadable)?;
-        let lacking =
-            users.into_iter().filter(|it| sids.as_ref().is_none_or(|all| !all.contains(&it.sid)));
+        let lacking = users.into_iter().filter(|user| !sids.contains(&user.sid));
         names.extend(lacking.filter_map(|user| Some(format!("{:.60} in {database}", user.name?))));
     }
     let more = if names.len() > MAX_NAMED_USERS { ", among others" } else { "" };

@@ -3,7 +3,7 @@
 
 pub(super) mod check;
 pub(super) mod read;
-pub mod seal;
+mod seal;
 pub(super) mod write;
 
 use super::{error::BackupResult, pod::BackupPod};

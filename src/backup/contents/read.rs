@@ -5,7 +5,7 @@ use crate::{
     backup::{
         backups::Backups,
         error::{BackupError, BackupResult},
-        keys::sealing_keys,
+        keys,
     },
     decide::backup::{
         contents::{ContentsFile, ContentsPart, to_restore},
@@ -15,6 +15,7 @@ use crate::{
         DatabaseName,
         backup::{BackupFault, Restore, RestoredContents, Source},
         name::is_same,
+        passwords,
     },
     sql::backup::contents::{self, SavedObjects},
     store,
@@ -107,6 +108,9 @@ pub(in crate::backup) async fn complete(
             Err(why) => lacking.push(format!("no logins and jobs were restored, because {why}")),
             Ok(saved) => found.saved = saved,
         }
+        if whole.moment.is_some() || whole.line.is_some() {
+            found.saved.access = passwords::for_earlier_data(&found.saved.access);
+        }
         found.saved.objects.retain(|kind, items| whole.objects.contains(kind) && !items.is_empty());
     }
     found.result.has_objects = !found.saved.objects.is_empty();
@@ -152,9 +156,22 @@ pub(in crate::backup) async fn newest_objects(
 }
 
 impl ContentsReader<'_> {
-    async fn objects(&self) -> BackupResult<Result<SavedObjects, String>> {
-        let keys = sealing_keys(self.backups.pod);
-        self.read(ContentsPart::Objects, |file| contents::decode(&seal::open(&keys, file)?)).await
+    /// A Secret that comes late must not cost the logins, so the Job waits for each listed one.
+    async fn objects(self) -> BackupResult<Result<SavedObjects, String>> {
+        let pod = self.backups.pod;
+        let reader = Self { history: self.backups.lines.with_successors(&self.history), ..self };
+        let attempt = || async {
+            let (keys, unread) = keys::sealing_keys(pod);
+            let decode = |file: &[u8]| contents::decode(&seal::open(&keys, file)?);
+            let has_file = to_restore(&reader.files, &reader.history, ContentsPart::Objects, None);
+            match (reader.read(ContentsPart::Objects, decode).await?, unread) {
+                (Err(_), Some(why)) if has_file.is_some() => Err(BackupError::transient(format!(
+                    "the saved logins and jobs may need {why}; see condition KeysAvailable"
+                ))),
+                (found, _) => Ok(found),
+            }
+        };
+        pod.retry(attempt).await
     }
 
     /// The inner error says why the file is of no use. That stops no restore of the databases.

@@ -1,18 +1,11 @@
 //! Encrypts the file with logins and jobs of a group that has certificates, so that hashes and job
 //! texts are as protected as the data (docs/design/backup.md, "Contents").
 
-use crate::{model::managed::GivenCertificate, sql::hex};
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use sha2::{Digest as _, Sha256};
 
 /// What a sealed file begins with. A plain one is JSON.
 const HEADER: &[u8] = b"quorate sealed 1\n";
-
-/// The key that follows from a private key. It does not reveal that key, so the backup pod may have it.
-pub fn key_of(certificate: &GivenCertificate) -> String {
-    let (key, password) = (certificate.key.reveal(), certificate.password.reveal());
-    hex(&Sha256::digest(format!("quorate contents/{key}/{password}")))
-}
 
 /// AES-GCM-SIV may use a nonce again (RFC 8452). With a fixed one, the same content gives the same
 /// file, which then need not be written again.

@@ -232,8 +232,7 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
             trust,
             earlier: passwords::before(&own, known_passwords),
             own,
-            has_replaced_passwords: text(&ours, resources::REPLACED_IN).as_ref()
-                == Some(&group.namespace),
+            replaced_for: text(&ours, resources::REPLACED_FOR),
             sa,
             logins,
             version,

@@ -5,19 +5,24 @@ use super::{instances::Instances, passwords};
 use crate::{
     controller::runtime::keys::Random,
     k8s::{Error, Kube, text},
-    resources::{self, PASSWORD, REPLACED_IN},
+    resources::{self, PASSWORD, REPLACED_FOR},
 };
 use std::collections::BTreeMap;
 
 /// The operator's Secret comes last, and says that all are replaced.
-pub async fn replace(kube: &Kube, instances: &Instances, random: &Random) -> Result<(), Error> {
+pub async fn replace(
+    kube: &Kube,
+    instances: &Instances,
+    cloning: String,
+    random: &Random,
+) -> Result<(), Error> {
     let group = &*instances.group;
     let access = instances.access().map_err(Error::retry)?;
     let secret = |name: &str| resources::own_secret(group, name);
     let new = |key: &'static str| (key, resources::password(&random()));
     let of_operator = secret(&resources::operator_secret_name(group.name.as_str()));
     let live = kube.own_secret(&of_operator).await?.unwrap_or_default();
-    if text(&live, REPLACED_IN).as_ref() == Some(&group.namespace) {
+    if text(&live, REPLACED_FOR).as_ref() == Some(&cloning) {
         return Ok(());
     }
     // Only the present passwords can pass the new ones on.
@@ -28,7 +33,7 @@ pub async fn replace(kube: &Kube, instances: &Instances, random: &Random) -> Res
         kube.set_keys(&secret(name), &BTreeMap::from([new(PASSWORD)])).await?;
     }
     let mut values = BTreeMap::from(["look", "act", "admin"].map(new));
-    values.insert(REPLACED_IN, group.namespace.clone());
+    values.insert(REPLACED_FOR, cloning);
     kube.set_keys(&of_operator, &values).await
 }
 

@@ -7,7 +7,6 @@ use super::{
     trust::Trust,
 };
 use crate::{
-    backup::contents::seal,
     controller::{
         runtime::{failures::Failures, requeue::UNDECIDED_RETRY_DELAY},
         shared::Shared,
@@ -20,7 +19,7 @@ use crate::{
         name::hash,
         passwords::{OPERATOR, up_to_date},
     },
-    sql::statement::name::SA,
+    sql::{managed::key_files::sealing_key, statement::name::SA},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -261,7 +260,7 @@ impl Credentials {
         self.sealing_key = group
             .managed
             .sealing_certificate()
-            .and_then(|name| managed.given(name).map(seal::key_of).or(self.sealing_key.take()));
+            .and_then(|name| managed.given(name).map(sealing_key).or(self.sealing_key.take()));
         let authorities = access.trust.authorities(&snapshot.pods);
         let authorities = Some(hash(&format!("{authorities}{:?}", self.sealing_key)));
         if group.paused || self.published == authorities {

@@ -30,8 +30,8 @@ pub struct Access {
     pub own: OwnPasswords,
     /// What the operator's Secret held before, the newest first.
     pub earlier: Vec<OwnPasswords>,
-    /// Whether the passwords of a clone were replaced in this namespace.
-    pub has_replaced_passwords: bool,
+    /// The cloning for which the passwords were replaced.
+    pub replaced_for: Option<String>,
     /// Password of `sa`. `None`: its Secret cannot be read.
     pub sa: Option<Secret>,
     /// The certificates that the instances may present, and the authorities that signed them.

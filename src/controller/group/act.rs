@@ -390,10 +390,13 @@ impl Executor for Actor<'_> {
                 let new_password = resources::password(&(self.shared.random)());
                 Some(async move { writer.write(&name, &new_password).await }.boxed())
             }
-            Step::ReplaceCopiedPasswords => {
+            Step::ReplaceCopiedPasswords(cloning) => {
                 let (kube, instances) = (self.shared.kube.clone(), self.instances.clone());
                 let random = self.shared.random.clone();
-                Some(async move { copied::replace(&kube, &instances, &*random).await }.boxed())
+                Some(
+                    async move { copied::replace(&kube, &instances, cloning, &*random).await }
+                        .boxed(),
+                )
             }
             Step::ForgetEarlierPasswords => {
                 let (kube, instances) = (self.shared.kube.clone(), self.instances.clone());

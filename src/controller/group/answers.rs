@@ -89,7 +89,7 @@ fn of_kubernetes(
             // It may hold a new password, which the instances need at once.
             state.credentials.expire();
         }
-        Step::ReplaceCopiedPasswords => state.credentials.expire(),
+        Step::ReplaceCopiedPasswords(_) => state.credentials.expire(),
         Step::ForgetEarlierPasswords if answer.is_ok() => state.credentials.forget_earlier(),
         Step::DeleteConnectionSecret(name) if answer.is_ok() => {
             state.readers.connection_secrets.deleted(name);

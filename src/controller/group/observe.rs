@@ -226,7 +226,7 @@ fn first_facts(
     };
     if observation.record.as_ref().is_some_and(|record| record.cloned.is_some()) {
         let upkeep = &mut observation.upkeep;
-        upkeep.has_replaced_passwords = access.is_some_and(|it| it.has_replaced_passwords);
+        upkeep.replaced_passwords = access.and_then(|it| it.replaced_for.clone());
         upkeep.has_earlier_passwords = access.is_some_and(|it| !it.earlier.is_empty());
     }
     observation.update.unusable_secrets = state.credentials.unusable_for_pods(group);

@@ -34,7 +34,7 @@ const ROUTINE_READ_WAIT_TIMEOUT: Duration = Duration::from_millis(100);
 /// A change that follows from an answer is sent within this time.
 const FOLLOW_UP_CHANGE_WINDOW: Duration = Duration::from_secs(1);
 /// How often secondaries are read while they have the primary's logins and jobs, and those stay the
-/// same. Each read costs a login. The probe shows a login that was created or dropped there sooner.
+/// same. Each read costs a login.
 const SECONDARY_READ_INTERVAL: Duration = Duration::from_mins(5);
 
 #[derive(Default)]

@@ -54,7 +54,7 @@ pub async fn restored(
     Ok(())
 }
 
-/// What the spec of a group has taken away.
+/// What the spec of a group has given and taken away.
 pub async fn access(instances: &Instances, replica: &ReplicaName) -> Result<String, String> {
     let query = aside(contents::passwords_query(&instances.group.name));
     let answer = instances.run(replica, &query).await.map_err(|error| error.to_string())?;

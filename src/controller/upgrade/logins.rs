@@ -64,8 +64,7 @@ impl Logins {
     ) {
         *self = Self { read_at: Some(Instant::now()), ..Self::default() };
         let answers = join_all(places.iter().map(|(slot, replica)| {
-            let reads_access = *slot == Slot::Production && !is_preparing;
-            ask(instances.get(slot), replica, is_preparing, reads_access)
+            ask(instances.get(slot), replica, is_preparing, *slot == Slot::Production)
         }))
         .await;
         self.found = places.into_iter().zip(answers).collect();

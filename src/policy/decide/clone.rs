@@ -191,7 +191,7 @@ fn begin(observation: &Observation, from: &str) -> Plan {
         to: observation.group.namespace.clone(),
         copies: members.map(|(name, _, group)| (name.clone(), in_group(group))).collect(),
         ignores_twin: observation.group.twin.is_some(),
-        has_copied_passwords: true,
+        copied_passwords: Some(format!("{}/{}", observation.group.namespace, observation.at)),
     };
     let databases =
         observation.member(&first).into_iter().flat_map(|own| own.databases.keys().cloned());

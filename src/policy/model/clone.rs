@@ -22,7 +22,7 @@ pub struct Cloned {
     /// Whether `spec.twin` is ignored, because it was copied from the source and not removed since.
     #[serde(default)]
     pub ignores_twin: bool,
-    /// Whether a generated password may still be that of the source group.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_copied_passwords: bool,
+    /// Identifies this cloning while a generated password may still be that of the source group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_passwords: Option<String>,
 }

@@ -16,8 +16,7 @@ pub const SEPARATOR: &str = "; ";
 pub const REVOKED: &str = "revoked";
 /// The version of a database that the spec lists for a login.
 pub const GRANTED: &str = "granted";
-/// The version of a login's database that an earlier version of the group has closed. A restore may
-/// have opened it again.
+/// The version of a login's database that came with restored or copied data, and may be open or closed.
 pub const INHERITED: &str = "inherited";
 
 /// The name of a login's entry. Quorate knows its logins by these names, so no login may pass for
@@ -52,14 +51,20 @@ pub fn login_of(entry_name: &str) -> Option<LoginName> {
     LoginName::new(decode(entry_name).filter(|_| is_login)?).ok()
 }
 
-/// The entries about access that was taken away. They go with the logins into a group's next version
-/// and into its backups, so that listing the access again gives it back there, too.
+/// The entries about access, without the versions of passwords. They go with the logins into a group's
+/// backups and its next version, so that listing the access again gives it back there, too.
 pub fn inherited(list: Option<&str>) -> String {
     let entry = |(name, version): (&str, &str)| match access_of(name) {
-        Some(_) => (version != GRANTED).then(|| format!("{name} {INHERITED}")),
+        Some(_) if version == GRANTED => Some(format!("{name} {GRANTED}")),
+        Some(_) => Some(format!("{name} {INHERITED}")),
         None => (version == REVOKED).then(|| format!("{name} {REVOKED}")),
     };
     Vec::from_iter(by_name(list).into_iter().filter_map(entry)).join(SEPARATOR)
+}
+
+/// Such entries for databases that go back in time, where any of them may have been closed.
+pub fn for_earlier_data(inherited: &str) -> String {
+    inherited.replace(&format!(" {GRANTED}"), &format!(" {INHERITED}"))
 }
 
 /// The reverse of [`access_name`].
@@ -103,9 +108,9 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_taken_away_is_inherited() {
+    fn access_is_inherited_and_passwords_are_not() {
         let list = "sa u/1; operator u/2; a u/3; b revoked; a@x granted; a@y revoked";
-        assert_eq!(inherited(Some(list)), "a@y inherited; b revoked");
+        assert_eq!(inherited(Some(list)), "a@x granted; a@y inherited; b revoked");
     }
 
     #[test]

@@ -12,8 +12,8 @@ use crate::{
         cells::rows,
         managed::imported,
         statement::{
-            access,
             managed::tables::{self, TABLE},
+            password_list::append_entries,
         },
     },
 };
@@ -26,7 +26,7 @@ const ACCESS: &str = "access";
 #[derive(Default)]
 pub struct SavedObjects {
     pub objects: ImportedObjects,
-    /// What the spec has taken away, as [`passwords::inherited`] returns it.
+    /// What the spec has given and taken away, as [`passwords::inherited`] returns it.
     pub access: String,
 }
 
@@ -108,6 +108,6 @@ pub fn deliver(group: &GroupName, SavedObjects { objects, access }: &SavedObject
             literal(&imported::document(items.clone()))
         )
     }));
-    lines.extend((!access.is_empty()).then(|| access::inherit(group, access)));
+    lines.extend((!access.is_empty()).then(|| append_entries(group, access)));
     lines.join("\n")
 }

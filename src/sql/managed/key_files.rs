@@ -104,6 +104,13 @@ pub fn parse(file: impl Fn(&str) -> Vec<u8>) -> Result<GivenCertificate, Message
     Ok(given(certificate, &key.to_pvk(&password).ok_or_else(not_rsa)?, Hidden::new(password)))
 }
 
+/// The key that seals the logins and jobs in the store. It does not reveal the private key, so the
+/// backup pod may have it.
+pub fn sealing_key(certificate: &GivenCertificate) -> String {
+    let (key, password) = (certificate.key.reveal(), certificate.password.reveal());
+    upper_hex(&sha2::Sha256::digest(format!("quorate contents/{key}/{password}")))
+}
+
 fn is_of(certificate: &[u8], key: &RsaKey) -> bool {
     parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
         matches!(parsed.public_key().parsed(), Ok(PublicKey::RSA(public)) if key.has_modulus(public.modulus))

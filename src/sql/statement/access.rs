@@ -4,28 +4,17 @@
 use super::{
     Batch, Context, RunAs,
     database::inside,
+    password_list::append_version,
     role::refuse_if,
     session::{kill_all, kill_login},
-    setup::append_version,
 };
 use crate::{
     model::{
-        DatabaseName, GroupName, LoginName,
-        name::literal,
-        passwords::{GRANTED, REVOKED, SEPARATOR, access_name, entry_name},
+        DatabaseName, LoginName,
+        passwords::{GRANTED, REVOKED, access_name, entry_name},
     },
     sql::error::guard,
 };
-
-/// Appends the entries of [`crate::model::passwords::inherited`] to the list of passwords. The
-/// group's own loop then opens and closes what its spec says, so a repetition does no harm.
-pub fn inherit(group: &GroupName, entries: &str) -> String {
-    format!(
-        "UPDATE master.dbo.quorate SET passwords = ISNULL(passwords, N'') + {} WHERE name = {};",
-        literal(&format!("{SEPARATOR}{entries}")),
-        group.literal()
-    )
-}
 
 pub(super) fn disable(login: &LoginName, context: &Context<'_>) -> Batch {
     let (text, quoted) = (login.literal(), login.quoted());

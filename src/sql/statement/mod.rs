@@ -37,7 +37,7 @@
 //! | `SELECT ON master.dbo.quorate` | epoch and settled election |
 //! | `SELECT ON master.dbo.quorate_format` | the format of the instance |
 
-pub(super) mod access;
+mod access;
 pub mod backup_history;
 pub mod backup_login;
 mod batch;
@@ -54,6 +54,7 @@ pub mod name;
 mod old_copy;
 mod operator_logins;
 pub mod owner;
+pub(super) mod password_list;
 pub mod restored_copy;
 pub(super) mod role;
 pub(super) mod session;
@@ -210,7 +211,7 @@ pub fn batches(step: &Step, context: &Context<'_>) -> Result<Vec<Batch>, Unbuild
         | Step::UpdateBackupStatus { .. }
         | Step::WriteConnectionSecret(_)
         | Step::DeleteConnectionSecret(_)
-        | Step::ReplaceCopiedPasswords
+        | Step::ReplaceCopiedPasswords(_)
         | Step::ForgetEarlierPasswords
         | Step::ResizeClaims(_)
         | Step::RetryPods(_)

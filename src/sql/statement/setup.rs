@@ -4,6 +4,7 @@ use super::{
     Batch, Context, RunAs, Unbuildable, migration,
     name::{self, ENDPOINT},
     operator_logins::has_server_rights,
+    password_list::{append_version, store_versions},
     role::{drop_certificate, locked, refuse_if},
 };
 use crate::{
@@ -137,7 +138,7 @@ pub(super) fn own_passwords(list: &str, context: &Context<'_>) -> Result<Batch, 
     let ours = [(name::ADMIN, admin), (name::ACT, context.act), (name::LOOK, context.look)];
     let mut lines = vec!["SET XACT_ABORT ON;".to_string()];
     lines.extend(ours.map(|(login, password)| alter_password(login, password)));
-    lines.push(store_versions(&literal(list), &literal(list), context));
+    lines.push(store_versions(&literal(list), &literal(list), &context.group.name));
     Ok(Batch::new(RunAs::Admin, lines.join("\n")))
 }
 
@@ -179,12 +180,6 @@ pub(super) fn password(
     Ok(Batch::new(RunAs::Admin, lines.join("\n")))
 }
 
-/// Appends an entry to the stored list of passwords.
-pub(super) fn append_version(name: &str, version: &str, context: &Context<'_>) -> String {
-    let entry = literal(&format!("{SEPARATOR}{name} {version}"));
-    store_versions(&format!("ISNULL(passwords, N'') + {entry}"), &entry, context)
-}
-
 fn has_other_password(login: &str, password: &Secret) -> String {
     format!(
         "EXISTS (SELECT 1 FROM sys.sql_logins AS l WHERE l.name = {} AND PWDCOMPARE({}, \
@@ -202,16 +197,6 @@ fn alter_password(login: &str, password: &Secret) -> String {
         has_other_password(login, password),
         bracket(login),
         literal(password.reveal())
-    )
-}
-
-/// `first` is stored if the group has no row yet.
-fn store_versions(expression: &str, first: &str, context: &Context<'_>) -> String {
-    let group = context.group.name.literal();
-    format!(
-        "UPDATE master.dbo.quorate SET passwords = {expression} WHERE name = {group};\nIF \
-         @@ROWCOUNT = 0\n    INSERT INTO master.dbo.quorate (name, epoch, passwords) VALUES \
-         ({group}, 0, {first});"
     )
 }
 

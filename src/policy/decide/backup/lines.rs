@@ -107,6 +107,21 @@ impl Lines {
         own.max_by_key(|line| number(line))
     }
 
+    /// The lines whose logins count for a history, the newest first: those that took over from it after
+    /// it had ended, and then its own.
+    pub fn with_successors(&self, history: &History) -> History {
+        let Some(last) = history.first().and_then(|(name, _)| self.get(name)) else {
+            return history.clone();
+        };
+        let mut later = self.newest();
+        later.retain(|line| {
+            line.namespace() == last.namespace()
+                && line.began() > last.last_written().max(last.began())
+                && self.ancestry(Some(line)).iter().any(|(name, _)| *name == last.name)
+        });
+        later.iter().map(|line| (line.name.clone(), None)).chain(history.clone()).collect()
+    }
+
     /// The group that had the users before a history began, and the namespace of both.
     pub fn predecessor(&self, history: &History) -> Option<(String, Predecessor)> {
         let mut lines = history.iter().filter_map(|(name, _)| self.get(name));

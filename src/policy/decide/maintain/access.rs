@@ -7,9 +7,10 @@ use crate::{
         Observation, Reason, Step,
         backup::restore,
         desired::{self, LoginScope},
+        role,
     },
     model::{
-        DatabaseName, Login, LoginName, ReplicaName, backup,
+        DatabaseName, GroupRole, Login, LoginName, ReplicaName, backup,
         name::is_same,
         passwords::{GRANTED, INHERITED, REVOKED, access_name, access_of, by_name, login_of},
     },
@@ -66,6 +67,8 @@ pub fn remembered(
 pub fn steps(observation: &Observation, replica: &ReplicaName, stored: &Versions<'_>) -> Vec<Step> {
     if observation.group.failover_only
         || is_too_early(observation)
+        // Its logins follow production's until the switch.
+        || role::of(observation) == GroupRole::Stage
         || desired::login_scope(observation) != LoginScope::Everything
     {
         return vec![];

@@ -16,9 +16,8 @@ use std::collections::BTreeSet;
 /// Replaces the Secrets, waits until every instance has the new passwords, and then forgets the
 /// earlier ones. The group is not Ready before that.
 pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
-    let Some(cloned) = record.cloned.as_mut().filter(|cloned| cloned.has_copied_passwords) else {
-        return PartPlan::default();
-    };
+    let Some(cloned) = &mut record.cloned else { return PartPlan::default() };
+    let Some(cloning) = cloned.copied_passwords.clone() else { return PartPlan::default() };
     let observation = view.observation;
     let upkeep = &observation.upkeep;
     // `sa` repairs the operator's logins, so its password stays until that is not needed.
@@ -27,9 +26,9 @@ pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
         as_admin(replica) && up_to_date(&observation.passwords, stored).contains(&OPERATOR)
     };
     let mut replicas = observation.wanted().map(|(_, replica)| replica);
-    let step = if !upkeep.has_replaced_passwords {
+    let step = if upkeep.replaced_passwords.as_ref() != Some(&cloning) {
         let may_begin = replicas.all(|replica| replica.facts().is_none() || is_current(replica));
-        may_begin.then_some(Step::ReplaceCopiedPasswords)
+        may_begin.then_some(Step::ReplaceCopiedPasswords(cloning))
     } else if !replicas.all(is_current) {
         None
     } else if upkeep.has_earlier_passwords {
@@ -38,7 +37,7 @@ pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
         && upkeep.outdated_secrets.is_empty()
         && upkeep.unread_secrets.is_empty()
     {
-        cloned.has_copied_passwords = false;
+        cloned.copied_passwords = None;
         let message = in_words(observation, &cloned.from);
         return PartPlan::work([Step::EmitEvent { reason: Reason::Cloned, message }]);
     } else {

@@ -15,10 +15,9 @@ pub struct UpkeepFacts {
     pub unread_secrets: BTreeSet<String>,
     /// Connection Secrets that no login of any group names.
     pub unused_secrets: BTreeSet<String>,
-    /// Whether the operator's Secret says that the passwords of a clone were replaced in this
-    /// namespace.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_replaced_passwords: bool,
+    /// The cloning for which the operator's Secret says that the passwords were replaced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaced_passwords: Option<String>,
     /// Whether the operator still keeps earlier passwords of its own logins.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_earlier_passwords: bool,

@@ -97,7 +97,7 @@ impl PlanStep for Step {
             Self::Label { replica, .. } | Self::SetReadiness { replica, .. } => {
                 (format!("pod {replica}"), Needs::Nothing)
             }
-            Self::ReplaceCopiedPasswords | Self::ForgetEarlierPasswords => {
+            Self::ReplaceCopiedPasswords(_) | Self::ForgetEarlierPasswords => {
                 ("copied passwords".into(), Needs::Nothing)
             }
             Self::RetryPods(_) => ("missing pods".into(), Needs::Nothing),

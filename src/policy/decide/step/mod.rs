@@ -289,8 +289,8 @@ pub enum Step {
     WriteConnectionSecret(String),
     /// Delete a connection Secret that no login names.
     DeleteConnectionSecret(String),
-    /// Put new passwords into the generated Secrets of a clone.
-    ReplaceCopiedPasswords,
+    /// Put new passwords into the generated Secrets of a clone, once for this cloning.
+    ReplaceCopiedPasswords(String),
     /// Remove the earlier passwords of the operator's logins from their Secret.
     ForgetEarlierPasswords,
     /// Delete a batch of old entries of Quorate's own backups from `msdb`.
@@ -476,7 +476,7 @@ impl Step {
             | Self::UpdateBackupStatus { .. }
             | Self::WriteConnectionSecret(_)
             | Self::DeleteConnectionSecret(_)
-            | Self::ReplaceCopiedPasswords
+            | Self::ReplaceCopiedPasswords(_)
             | Self::ForgetEarlierPasswords
             | Self::ResizeClaims(_)
             | Self::RetryPods(_)

@@ -15,7 +15,7 @@ impl Step {
             Self::RotateCertificate(_) => "replacing the endpoint certificate",
             Self::SetPasswords { .. } => "changing the operator's passwords",
             Self::SetPassword { login, .. } => &format!("setting the password of login {login}"),
-            Self::ReplaceCopiedPasswords => "replacing the copied passwords",
+            Self::ReplaceCopiedPasswords(_) => "replacing the copied passwords",
             Self::ForgetEarlierPasswords => "removing the copied passwords",
             Self::WriteConnectionSecret(name) => &format!("writing connection Secret {name}"),
             Self::DeleteConnectionSecret(name) => &format!("deleting connection Secret {name}"),

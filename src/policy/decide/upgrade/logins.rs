@@ -11,7 +11,8 @@ use crate::{
         managed::{MAX_CHANGES_PER_RECONCILE, job, principal::LoginComparison},
     },
     model::{
-        managed::{ObjectChange, Permission, Principals, Securable},
+        managed::{ObjectChange, Permission, Principals, Securable, has_name},
+        passwords::{self, GRANTED, SEPARATOR},
         upgrade::Approval,
     },
 };
@@ -73,12 +74,12 @@ pub fn steps(view: &UpgradeView<'_>) -> Vec<Action> {
 /// Tells the stage which access production's spec has taken away, so that listing it again gives it
 /// back. A stage need not list production's logins, so omitting one takes nothing away.
 pub fn inherit_access(view: &UpgradeView<'_>) -> Vec<Action> {
-    let production =
-        view.production.primary_facts().and_then(|it| it.objects.as_ref()?.as_ref().ok());
-    let Some(access) = production.map(|it| &it.access).filter(|it| !it.is_empty()) else {
+    let entries =
+        Vec::from_iter(taken_away(view).map(|(name, version)| format!("{name} {version}")));
+    if entries.is_empty() {
         return vec![];
-    };
-    let change = || LinkStep::Managed(ObjectChange::InheritAccess(access.clone()));
+    }
+    let change = || LinkStep::Managed(ObjectChange::InheritAccess(entries.join(SEPARATOR)));
     view.stage.answering().map(|(name, _)| Action::Sql(at(view.stage, name), change())).collect()
 }
 
@@ -94,7 +95,29 @@ pub fn differ(view: &UpgradeView<'_>) -> Option<String> {
             return Some(format!("cannot read the logins of {name}: {why}"));
         }
     }
-    comparisons(view).iter().find_map(Comparison::needs_a_person).or_else(|| pending(view))
+    let all = comparisons(view);
+    let relisted = || listed_again(view, all.first()?.logins.here);
+    all.iter().find_map(Comparison::needs_a_person).or_else(relisted).or_else(|| pending(view))
+}
+
+fn taken_away<'a>(view: &UpgradeView<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let production = view.production.primary_facts();
+    let found = production.and_then(|facts| facts.objects.as_ref()?.as_ref().ok());
+    let entries = found.into_iter().flat_map(|found| passwords::entries(&found.access));
+    entries.filter(|(_, version)| *version != GRANTED)
+}
+
+/// The switch would enable a login that has left production's spec, if the stage still lists it.
+fn listed_again(view: &UpgradeView<'_>, stage: &Principals) -> Option<String> {
+    let logins = taken_away(view).filter_map(|(name, _)| passwords::login_of(name));
+    let names = list(logins.filter(|login| has_name(&stage.in_spec, login)))?;
+    (!view.observation.desired.allowed_differences.contains("logins")).then(|| {
+        format!(
+            "login {names} has left spec.logins of {}, but {} lists it and would enable it; remove \
+             it there, too, or add logins to spec.allowedDifferences",
+            view.production.name, view.stage.name
+        )
+    })
 }
 
 /// Names a statement that the stage still needs.
@@ -111,12 +134,12 @@ pub fn remarks(view: &UpgradeView<'_>) -> String {
     let all = comparisons(view);
     let Some(Comparison { logins, .. }) = all.first() else { return String::new() };
     let stage = &view.stage.name;
-    let passwords = list(&logins.here.in_spec)
+    let of_spec = list(&logins.here.in_spec)
         .map(|names| format!("; spec.logins of {stage} sets the password of {names}"));
     let lost = list(logins.lost_access().take(5)).map(|lost| {
         format!("; {stage} lacks {lost}: create and GRANT that with its spec.serverObjects.scripts")
     });
-    passwords.into_iter().chain(lost).collect()
+    of_spec.into_iter().chain(lost).collect()
 }
 
 impl Comparison<'_> {

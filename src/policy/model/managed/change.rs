@@ -42,7 +42,8 @@ pub enum ObjectChange {
         change: PrincipalChange,
         even_administrators: bool,
     },
-    /// Append production's [`super::FoundObjects::access`] to the stage's list of passwords.
+    /// Append production's [`super::FoundObjects::access`] to the stage's list of passwords. The
+    /// stage then opens and closes what its spec says, so a repetition does no harm.
     InheritAccess(String),
     /// Create or replace a job, disabled.
     CopyAgentJob {

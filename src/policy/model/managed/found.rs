@@ -13,7 +13,7 @@ pub struct FoundObjects {
     pub master_keys: Option<BTreeMap<String, Hidden>>,
     pub settings: Option<FoundSettings>,
     pub logins: Option<Principals>,
-    /// For an upgrade: what the spec has taken away, as [`crate::model::passwords::inherited`] returns it.
+    /// For an upgrade: what the spec has given and taken away, as [`crate::model::passwords::inherited`] returns it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub access: String,
     pub login_snapshot: Option<StoredSnapshot>,

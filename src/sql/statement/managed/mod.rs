@@ -61,7 +61,9 @@ pub fn batches(
         ObjectChange::ChangePrincipal { change, even_administrators } => {
             principal::change(change, *even_administrators)?
         }
-        ObjectChange::InheritAccess(entries) => super::access::inherit(group, entries),
+        ObjectChange::InheritAccess(entries) => {
+            super::password_list::append_entries(group, entries)
+        }
         ObjectChange::CopyAgentJob { name, definition, is_held } => {
             job::copy(name, definition, *is_held)?
         }
