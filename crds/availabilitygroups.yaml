@@ -5122,10 +5122,6 @@ spec:
                 has(self.backup) || !has(self.databases) || self.databases.all(database,
                 !has(database.restoreFrom))
             - message: >-
-                spec.backup.drill.verify names a database that is not in spec.databases; add it
-                there, or correct the name
-              rule: "!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) || (has(self.databases) && self.backup.drill.verify.all(check, self.databases.exists(database, database.name == check.database)))"
-            - message: >-
                 spec.twin needs distributed availability groups, which edition Standard lacks;
                 set spec.edition to Enterprise
               rule: "!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')"

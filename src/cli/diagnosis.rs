@@ -11,6 +11,7 @@ use crate::{
         condition::is_true,
         v1alpha1::{AvailabilityGroupStatus, backup::DEFAULT_LOG_INTERVAL_SECONDS},
     },
+    decide::diagnose::list,
     model::{
         condition::ConditionType,
         diagnosis::{Diagnosis, Remedy},
@@ -118,9 +119,18 @@ fn clients(diagnosis: &Diagnosis) -> &'static str {
     }
 }
 
+/// The databases that are on the primary alone.
+fn outside(status: &AvailabilityGroupStatus) -> Option<String> {
+    let primary = status.replicas.iter().find(|it| Some(&it.name) == status.primary.as_ref())?;
+    list(&primary.unreplicated)
+}
+
 fn failover(status: &AvailabilityGroupStatus) -> String {
     match condition(status, ConditionType::FailoverReady) {
-        Some(ready) if is_true(ready) => "ready: it would succeed, and lose no commit".into(),
+        Some(ready) if is_true(ready) => match outside(status) {
+            Some(names) => format!("ready: it would succeed, but leave {names} behind"),
+            None => "ready: it would succeed, and lose no commit".into(),
+        },
         Some(ready) => format!("NOT READY: {}", ready.reason),
         None => "NOT READY: Quorate is not managing this group now".into(),
     }
@@ -134,7 +144,10 @@ fn restore(group: &AvailabilityGroup, status: &AvailabilityGroupStatus, now: Tim
     if recoverable.is_some_and(is_true) {
         let seconds = 2 * backup.log_interval_seconds.unwrap_or(DEFAULT_LOG_INTERVAL_SECONDS);
         return match status.primary {
-            Some(_) => format!("up to now; without the primary, up to {seconds} s ago at worst"),
+            Some(_) => format!(
+                "up to now{}; without the primary, up to {seconds} s ago at worst",
+                outside(status).map(|names| format!(", but NOT {names}")).unwrap_or_default()
+            ),
             None => format!("up to {seconds} s before the primary was lost, or later"),
         };
     }

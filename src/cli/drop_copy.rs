@@ -36,10 +36,7 @@ pub async fn drop_copy(
     let copy = DatabaseName::new(database).map_err(|error| error.to_string())?;
     let phrase = format!("I accept data loss in {database}");
     // An entry with `restoreFrom` proves neither a restore, nor that nobody has written since.
-    let known = match is_listed {
-        true => format!("{database} will be dropped with everything that was written to it."),
-        false => format!("spec.databases does not show that {database} is a restored copy."),
-    };
+    let known = format!("{database} will be dropped with everything that was written to it.");
     if accept(&known, &phrase)? != phrase {
         return Err(refused("the phrase does not match".into()));
     }

@@ -143,11 +143,11 @@ pub enum PluginCommand {
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Drop a restored database from every replica, and remove it from the spec
+    /// Drop a database that was restored or made with T-SQL from every replica
     Drop {
         /// The AvailabilityGroup
         group: String,
-        /// The database that `restore --into` has made
+        /// The database. If `restore --into` has made it, it is removed from the spec, too
         #[arg(long, value_name = "NAME")]
         database: String,
         /// The phrase that accepts data loss; without it, the command asks

@@ -341,3 +341,20 @@ async fn a_login_that_was_disabled_in_a_later_line_stays_disabled_in_an_earlier_
     stage.until("it is back", seconds(240), Stage::is_ready).await;
     stage.check(!enters(&stage, "leaked").await, "the login works again");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_database_is_named_while_an_upgrade_is_prepared_and_joins_after_the_switch() {
+    budget(150_000);
+    let stage = Stage::ready(Setup::new(12_515)).await;
+    let [group, mut upgrade] = printed::prepare(&stage, SCRIPT).await;
+    dba(&stage, "orders-0", BILLING).await;
+    assert!(says(&stage, "Ready", "DatabaseNotInGroup", 60).await.contains("is under way"));
+    dba(&stage, "orders-0", "DROP DATABASE billing;").await;
+    upgrade["spec"]["approvals"]["retire"] = "Manual".into();
+    upgrade["spec"]["approved"] = json!(["Start"]);
+    stage.plane.api.kubectl_apply(&upgrade).unwrap();
+    printed::comes_to(&stage, &upgrade, "Soaking").await;
+    stage.apply_manifest(group);
+    stage.connection("person", &stage.read_write()).in_master().run(BILLING).await.unwrap();
+    stage.until("it joins", seconds(150), has_joined).await;
+}

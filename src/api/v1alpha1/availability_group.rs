@@ -213,12 +213,6 @@ use std::collections::BTreeMap;
     .message("a database's restoreFrom reads this group's backups; set spec.backup, or remove \
               restoreFrom"))]
 #[x_kube(validation =
-    Rule::new("!has(self.backup) || !has(self.backup.drill) || !has(self.backup.drill.verify) \
-               || (has(self.databases) && self.backup.drill.verify.all(check, \
-               self.databases.exists(database, database.name == check.database)))")
-    .message("spec.backup.drill.verify names a database that is not in spec.databases; add it \
-              there, or correct the name"))]
-#[x_kube(validation =
     Rule::new("!has(self.twin) || !has(self.edition) || !self.edition.matches('(?i)standard')")
     .message("spec.twin needs distributed availability groups, which edition Standard lacks; \
               set spec.edition to Enterprise"))]

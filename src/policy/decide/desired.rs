@@ -71,7 +71,7 @@ pub enum LoginScope {
 
 /// A stage must get production's logins first, with their SIDs. It has them when its fence closes.
 pub fn login_scope(observation: &Observation) -> LoginScope {
-    match (stage_role(observation), observation.stage_state()) {
+    let scope = match (stage_role(observation), observation.stage_state()) {
         _ if !takes_writes(observation) || stays_empty(observation) => LoginScope::Nothing,
         (None, _) | (Some(GroupRole::Stage), Some(StageState::Open | StageState::Readers)) => {
             LoginScope::Everything
@@ -80,7 +80,10 @@ pub fn login_scope(observation: &Observation) -> LoginScope {
         (Some(GroupRole::Stage | GroupRole::Retired), _) => LoginScope::Nothing,
         _ if observation.has_had_databases() => LoginScope::Everything,
         _ => LoginScope::Nothing,
-    }
+    };
+    // A restore brings the SIDs, and does not end before the logins have them.
+    let is_restored = observation.running_cutover().is_some_and(|cutover| cutover.has_objects);
+    if scope == LoginScope::Nothing && is_restored { LoginScope::Logins } else { scope }
 }
 
 /// The `spec.traffic.database` whose Services the group keeps besides its own. An upgrade hands

@@ -35,7 +35,6 @@ async fn each_change_of_production_holds_the_upgrade_until_the_stage_has_it() {
         ("logins", json!([logins[0], report]), "spec.logins (shop, connectionSecret of report)"),
         ("services", json!({ "readWrite": { "type": "NodePort" } }), "spec.services"),
         ("serverObjects", json!({ "settings": { "max degree of parallelism": 2 } }), "setting max"),
-        ("databases", json!([{ "name": "orders" }, { "name": "audit" }]), "not restore audit"),
     ];
     for (field, value, words) in &changes {
         stage.change(|spec| spec[field] = value.clone());
@@ -75,7 +74,10 @@ async fn a_rotated_password_of_sa_stays_rotated() {
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_only_production_has_holds_the_upgrade_until_it_is_given_up() {
-    let with_agent = |spec: &mut Value| spec["configuration"] = json!({ "sqlagent.enabled": true });
+    let with_agent = |spec: &mut Value| {
+        spec["configuration"] = json!({ "sqlagent.enabled": true });
+        spec["serverObjects"] = json!({ "agentJobs": "Ignore" });
+    };
     let (stage, [_, mut upgrade]) = waiting_upgrade(Setup::new(10_952).spec(with_agent)).await;
     stage.as_administrator("orders-0", ADD_JOB).await.unwrap();
     approve(&stage, &mut upgrade);

@@ -114,7 +114,7 @@ async fn the_conditions_and_metrics_are_true_before_and_after_the_switch() {
             ("StageSynchronized", "True: the stage has every commit"),
             (
                 "RollbackPossible",
-                "True: spec.abort makes production writable again; commits on the stage",
+                "True: spec.abort makes production writable again, with no data loss",
             ),
             not_switched,
         ],

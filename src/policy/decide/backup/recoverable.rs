@@ -146,7 +146,7 @@ pub fn condition(observation: &Observation) -> Option<(Reason, Message)> {
         return Some((problem.cause.into(), about(name, &problem.message)));
     }
     let seconds = 2 * backup.policy.log_interval.as_secs();
-    let message = format!("every database is restorable to within {seconds} s of now");
+    let message = format!("every database of the group is restorable to within {seconds} s of now");
     Some((Reason::Continuous, message.into()))
 }
 

@@ -122,7 +122,10 @@ fn can_read(view: &View<'_>, available: &Condition, can_write: Option<bool>) -> 
             Some(StageState::ReadOnly | StageState::Readers)
         )
     {
-        return Some(false);
+        // Until its fence closes, clients can read the copies that it has got.
+        let upgrade = view.observation.upgrade.as_ref();
+        let is_unfenced = upgrade.is_some_and(|it| it.stage_fence.is_none() || it.lent.is_some());
+        return (!is_unfenced).then_some(false);
     }
     let has_reader = view.observation.routed.readable.iter().any(|name| {
         view.member(name).is_some_and(|group| group.role == Role::Secondary && group.connected)

@@ -39,7 +39,7 @@ pub fn plan(view: &View<'_>, record: &mut Election) -> PartPlan {
     {
         cloned.copied_passwords = None;
         let message = in_words(observation, &cloned.from);
-        return PartPlan::work([Step::EmitEvent { reason: Reason::Cloned, message }]);
+        return PartPlan::work([Step::EmitEvent { reason: Reason::PasswordChanged, message }]);
     } else {
         None
     };

@@ -62,7 +62,6 @@ fn is_in_force(view: &View<'_>) -> bool {
         && (observation.group.data_replicas() > 1 || observation.backup_spec().is_some())
         && role::of(observation) == GroupRole::Production
         && twin::takes_writes(observation)
-        && observation.upgrade.is_none()
         && !fence::is_closed(observation)
         && !restore::is_new(observation)
 }
@@ -77,6 +76,9 @@ pub fn on_primary<'a>(view: &View<'a>) -> Vec<&'a DatabaseName> {
 fn obstacle(view: &View<'_>, name: &DatabaseName) -> Option<String> {
     let observation = view.observation;
     let primary = view.record.primary();
+    if let Some(upgrade) = observation.upgrade.as_ref().filter(|upgrade| !upgrade.switched) {
+        return Some(format!("RollingUpgrade {} is under way", upgrade.name));
+    }
     for (other, replica) in observation.data_replicas().filter(|(other, _)| *other != primary) {
         let Some(facts) = replica.facts() else {
             return Some(format!("{other} does not answer, and may have a database of that name"));
@@ -152,13 +154,20 @@ pub fn problem(view: &View<'_>) -> Option<(Reason, Message)> {
         Some(Message::with_remedy(cause, format!("list it in spec.databases, drop it, {ignore}")))
     });
     let names = list(all.iter().map(|(_, name)| name))?;
-    let joins = format!("{names} is only on {primary}, and joins the group within a minute");
+    let joins = format!("only {primary} has {names}, which will join the group within a minute");
     Some(stays.map_or((Reason::Seeding, joins.into()), |why| (Reason::DatabaseNotInGroup, why)))
 }
 
-/// A sentence about all of them.
+/// A sentence about those that will not join by themselves.
 pub fn warning(view: &View<'_>) -> Option<Message> {
-    let all = all(view).into_iter().map(|(replica, name)| format!("{name} on {replica}"));
+    let joining = on_primary(view);
+    let stays = |(replica, name): &(&ReplicaName, &DatabaseName)| {
+        *replica != view.record.primary()
+            || !joining.contains(name)
+            || obstacle(view, name).is_some()
+    };
+    let all = all(view).into_iter().filter(stays);
+    let all = all.map(|(replica, name)| format!("{name} on {replica}"));
     let cause = format!(
         "these databases are not in the group and have no replicas, failover or backups: {}",
         list(all.take(10))?

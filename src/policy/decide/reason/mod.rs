@@ -52,7 +52,7 @@ reasons! {
          the generated passwords.",
         "If it persists, start the named instance. See `docs/guides/snapshots.md`.";
     Cloned: Note [],
-        "A clone has its own availability group, addresses, certificates or passwords.",
+        "A clone has its own availability group, addresses and certificates.",
         "Seeds the secondaries.",
         "Give clients the new CA certificate.";
     CloneIncomplete: Stalled [],
