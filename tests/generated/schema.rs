@@ -412,7 +412,10 @@ pub(super) fn backed_up(changes: &[(&'static str, Value)]) -> Vec<(&'static str,
 #[test]
 fn backups_that_could_not_work_are_refused() {
     let drill = |schedule, database| json!({"schedule": schedule, "verify": [{"database": database, "query": "SELECT 1", "expect": "1"}]});
-    accepted(&backed_up(&[("/spec/backup/drill", drill("0 4 * * 0", "orders"))]));
+    // `stock` may have joined by itself.
+    for database in ["orders", "stock"] {
+        accepted(&backed_up(&[("/spec/backup/drill", drill("0 4 * * 0", database))]));
+    }
     for image in ["registry:2019/mssql:2022-CU16", "mssql@sha256:2019abc"] {
         accepted(&backed_up(&[("/spec/image", json!(image))]));
     }
@@ -428,7 +431,6 @@ fn backups_that_could_not_work_are_refused() {
         ("/spec/backup/retentionDays", json!(0), "from 1 to 3650"),
         ("/spec/backup/schedule", json!("0 0 2 * * *"), "five fields"),
         ("/spec/backup/drill", drill("weekly", "orders"), "five fields"),
-        ("/spec/backup/drill", drill("0 4 * * 0", "stock"), "not in spec.databases"),
         ("/spec/image", json!("mssql:2019-CU28"), "2022 or later"),
         ("/spec/image", json!("mssql:2017-latest@sha256:abc"), "2022 or later"),
         (

@@ -84,8 +84,9 @@ async fn a_database_that_was_taken_out_stays_usable_and_comes_back_with_its_copi
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_database_on_the_primary_only_is_named_until_the_spec_lists_it() {
-    let stage = Stage::ready(Setup::new(5_311)).await;
+async fn a_database_that_stays_on_the_primary_only_is_named_until_the_spec_lists_it() {
+    let setup = Setup::new(5_311).spec(|spec| spec["unlistedDatabases"] = "Ignore".into());
+    let stage = Stage::ready(setup).await;
     dba(&stage, "orders-0", "CREATE DATABASE appdb;").await;
     let is_named = |stage: &Stage| {
         stage.group()["status"]["warnings"].to_string().contains("appdb on orders-0")
