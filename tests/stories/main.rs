@@ -33,6 +33,7 @@ mod hibernation;
 mod histories;
 mod identities;
 mod imports;
+mod journeys;
 mod kubernetes;
 mod lanes;
 mod later_commits;

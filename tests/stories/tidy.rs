@@ -171,3 +171,46 @@ async fn trimming_that_always_times_out_is_reported() {
     assert!(warning(&stage, "HistoryNotTrimmed").await.contains("outcome unknown"));
     assert!(stage.is_ready());
 }
+
+#[tokio::test(start_paused = true)]
+async fn finished_requests_go_after_a_month_unless_git_or_a_restore_may_need_them() {
+    let stage = Stage::empty(Setup::new(12_605));
+    let api = &stage.plane.api;
+    let requests = [
+        ("Failover", "planned-", "Promoted", false),
+        ("Failover", "in-git", "Promoted", true),
+        ("Backup", "stored-", "BackedUp", true),
+        ("Backup", "expired-", "BackupExpired", false),
+    ];
+    for (kind, name, reason, _) in requests {
+        let prefix = name.ends_with('-').then_some(name);
+        let name = name.trim_end_matches('-');
+        let mut request = json!({
+            "apiVersion": "quorate.dev/v1alpha1", "kind": kind,
+            "metadata": { "name": name, "generateName": prefix, "namespace": "shop" },
+            "spec": { "availabilityGroup": "orders" },
+        });
+        if kind == "Failover" {
+            request["spec"]["mode"] = "Planned".into();
+        }
+        api.make("user", request);
+        let succeeded = json!({
+            "type": "Succeeded", "status": "True", "reason": reason, "message": "",
+            "lastTransitionTime": stage.plane.clock.stamp(),
+        });
+        let plural = format!("{}s", kind.to_lowercase());
+        api.change("earlier", &plural, "shop", name, |request| {
+            request["status"] = json!({ "conditions": [succeeded] });
+        });
+    }
+    stage.start("operator");
+    for (days, is_due) in [(29, false), (31, true)] {
+        stage.clock_ahead.store(days * 86_400, std::sync::atomic::Ordering::Relaxed);
+        stage.pass(seconds(700)).await;
+        for (kind, name, _, stays) in requests {
+            let plural = format!("{}s", kind.to_lowercase());
+            let is_there = api.find(&plural, "shop", name.trim_end_matches('-')).is_some();
+            stage.check(is_there == (stays || !is_due), &format!("{name} after {days} days"));
+        }
+    }
+}

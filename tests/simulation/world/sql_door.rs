@@ -390,6 +390,7 @@ fn summary(sql: &str) -> String {
         "ALTER DATABASE",
         "BACKUP DATABASE",
         "CREATE LOGIN",
+        "CREATE USER",
         "CREATE ENDPOINT",
         "ALTER ENDPOINT",
         "CREATE CERTIFICATE",

@@ -7,6 +7,7 @@ mod faults;
 mod histories;
 mod kills;
 mod listings;
+mod long_history;
 mod printed;
 mod restores;
 mod retention;

@@ -1,0 +1,67 @@
+//! A group with as many logins as a spec may have.
+
+use super::{changes, is_current, logins, meter::Meter};
+use crate::stage::{Setup, Stage, budget, seconds};
+use std::{cell::Cell, time::Duration};
+
+/// The time from a killed primary to the election, with a slow API server.
+async fn elects(stage: &Stage, before: impl Future<Output = ()>) -> Duration {
+    let (link, slow) = (stage.link("operator"), Duration::from_millis(500));
+    link.set_latency(slow, slow);
+    before.await;
+    let epoch = stage.election()["epoch"].clone();
+    stage.kill(&stage.primary());
+    let took = stage.until("an election", seconds(200), |it| it.election()["epoch"] != epoch).await;
+    link.set_latency(Duration::from_millis(1), Duration::from_millis(4));
+    stage.until("ready again", seconds(200), is_current).await;
+    stage.pass(seconds(70)).await;
+    took
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_waits_for_no_secret_and_no_object() {
+    budget(400_000);
+    let stage = &Stage::ready(Setup::new(12_603).spec(|it| it["logins"] = logins(100))).await;
+    stage.pass(seconds(40)).await;
+    let idle = elects(stage, async {}).await;
+    for delay in [1, 5, 10, 20] {
+        let change = async {
+            stage.change(|spec| spec["failover"]["minimumIntervalSeconds"] = (30 + delay).into());
+            stage.pass(seconds(delay)).await;
+        };
+        let busy = elects(stage, change).await;
+        println!("the election after {busy:?}, {delay} s after a change; {idle:?} when idle");
+        stage.check(busy <= idle + seconds(2), &format!("{busy:?} against {idle:?}"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn ninety_logins_get_each_statement_once_and_their_secrets_one_read_in_a_round() {
+    budget(200_000);
+    let stage = &Stage::ready(Setup::new(12_604).spec(|it| it["logins"] = logins(10))).await;
+    stage.host.door().slow_down("CREATE USER", Duration::from_millis(500));
+    let meter = Meter::new(stage, None);
+    let shows_progress = Cell::new(false);
+    let add = async {
+        stage.change(|spec| spec["logins"] = logins(100));
+        let is_done = |it: &Stage| {
+            shows_progress.update(|shown| shown || it.message("Ready").contains("0 of 100 logins"));
+            stage.check(!it.group()["status"].to_string().contains("StepFails"), "a step fails");
+            is_current(it)
+        };
+        stage.until("all logins", seconds(600), is_done).await;
+    };
+    let added = meter.measure("Add 90 logins", add).await;
+    changes(stage, |_| ()).await;
+    stage.pass(seconds(60)).await;
+    let idle = meter.measure("Five idle minutes with 100 logins", stage.pass(seconds(300))).await;
+    let counts = [
+        stage.events("AccessGranted").len(),
+        added.acts_with("CREATE USER"),
+        added.requests["Get secrets"],
+        idle.all_requests() / 5,
+    ];
+    let is_within = counts.iter().zip([90, 90, 700, 230]).all(|(count, most)| *count <= most);
+    stage.check(is_within, &format!("{counts:?}"));
+    stage.check(shows_progress.get(), "the status shows the progress");
+}

@@ -1,0 +1,73 @@
+//! Work that needs only the end of a chain, or one database, does not list the rest.
+
+use super::{shop::*, site::*};
+use jiff::SignedDuration;
+use quorate::{
+    decide::backup::receipt::{Files, Receipt},
+    model::backup::{BackupKind, PodTask},
+};
+
+const DAYS: i64 = 60;
+
+/// Gives a folder a full backup, and a manifest for every five minutes since.
+fn fill(shop: &Shop, folder: &str) {
+    let full = shop.backups(BackupKind::Full).remove(0);
+    for number in 1..=DAYS * 288 {
+        let at = full.began - SignedDuration::from_mins(5 * number);
+        let is_oldest = number == DAYS * 288;
+        let kind = if is_oldest { BackupKind::Full } else { BackupKind::Log };
+        let files = Files::new(at, kind, full.files.epoch, u32::from(is_oldest), 0);
+        let receipt = Receipt { files, began: at, ended: at, last: full.first, ..full.clone() };
+        for name in receipt.files.names().into_iter().chain([receipt.name()]) {
+            shop.bucket.put(&format!("{}/{folder}/{name}", shop.path), "null");
+        }
+    }
+}
+
+async fn pages(shop: &Shop, work: impl Future<Output = impl Sized>) -> usize {
+    let before = shop.bucket.requests("List");
+    work.await;
+    shop.bucket.requests("List") - before
+}
+
+/// The pages that are listed for the Job of a log backup, and until a new pod has taken one.
+async fn for_log_backups(shop: &Shop) -> [usize; 2] {
+    let job = pages(shop, async { done(shop.job(PodTask::LogBackup).await) }).await;
+    shop.write().await;
+    let (taken, before) = (shop.said("log backup of shop: "), shop.bucket.requests("List"));
+    let (bucket, (send, mut written)) = (shop.bucket.clone(), tokio::sync::watch::channel(0));
+    shop.bucket.on_effect(move |effect| {
+        if effect.key.contains("-log-") && *send.borrow() == 0 {
+            send.send_replace(bucket.requests("List"));
+        }
+        true
+    });
+    let _pod = shop.pod();
+    written.changed().await.unwrap();
+    until("a log backup", async || (shop.said("log backup of shop: ") > taken).then_some(())).await;
+    [job, *written.borrow() - before]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_log_backup_lists_as_little_after_sixty_days_as_on_the_first() {
+    let (shop, pod) = Shop::protected().await;
+    drop(pod);
+    let young = for_log_backups(&shop).await;
+    fill(&shop, &shop.catalogue().0);
+    let old = for_log_backups(&shop).await;
+    println!("pages for a Job and a new pod: {young:?} at first, {old:?} after {DAYS} days");
+    // The pod lists the group's backup lines meanwhile.
+    assert!(old[0] == young[0] && old[1] <= young[1] + 6, "{young:?}, then {old:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_lists_only_both_ends_of_other_databases() {
+    let (shop, pod) = Shop::protected().await;
+    drop(pod);
+    let restores = async |name| done(shop.job(restore(&[(name, "shop")], None)).await);
+    let alone = pages(&shop, restores("first")).await;
+    fill(&shop, &shop.catalogue().0.replace("/shop-", "/stock-"));
+    let beside = pages(&shop, restores("second")).await;
+    println!("pages for a restore: {alone}, and {beside} beside {DAYS} days of another database");
+    assert!(beside <= alone + 4, "{alone}, then {beside}");
+}
