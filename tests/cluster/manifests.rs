@@ -466,7 +466,7 @@ fn jobs_and_data_loss_are_asked_for_by_those_who_have_the_right() {
             "spec": {
                 "production": { "availabilityGroup": "orders", "endpoint": "shop-v1" },
                 "stage": { "availabilityGroup": "orders-v2", "endpoint": "shop-v2" },
-                "traffic": { "service": "shop" }, "script": script,
+                "traffic": { "service": "shop", "oldPods": "Keep" }, "script": script,
             },
         })
     };
@@ -481,6 +481,8 @@ fn jobs_and_data_loss_are_asked_for_by_those_who_have_the_right() {
     is_refused(&discarding, "the verb force");
     let mut restarting = upgrade(json!({ "configMap": { "name": "shop-v2-sql" } }));
     restarting["spec"]["traffic"]["oldPods"] = "Restart".into();
+    is_refused(&restarting, "permission to delete pods");
+    restarting["spec"]["traffic"] = json!({ "service": "shop" });
     is_refused(&restarting, "permission to delete pods");
     is_refused(
         &with("stageOf", json!({ "group": "theirs", "database": "theirs" })),
@@ -564,7 +566,10 @@ fn a_removed_field_cannot_be_set() {
     let mut upgrade = json!({
         "apiVersion": "quorate.dev/v1alpha1", "kind": "RollingUpgrade",
         "metadata": { "name": "up", "namespace": NAMESPACE },
-        "spec": { "production": slot("one"), "stage": slot("two"), "traffic": { "service": "shop" } },
+        "spec": {
+            "production": slot("one"), "stage": slot("two"),
+            "traffic": { "service": "shop", "oldPods": "Keep" },
+        },
     });
     ask(&upgrade).unwrap();
     upgrade["spec"]["geo"] = json!({ "production": slot("one-dr"), "stage": slot("two-dr") });

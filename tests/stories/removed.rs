@@ -85,9 +85,8 @@ async fn a_database_that_was_taken_out_stays_usable_and_comes_back_with_its_copi
 
 #[tokio::test(start_paused = true)]
 async fn a_database_that_stays_on_the_primary_only_is_named_until_the_spec_lists_it() {
-    let setup = Setup::new(5_311).spec(|spec| spec["unlistedDatabases"] = "Ignore".into());
-    let stage = Stage::ready(setup).await;
-    dba(&stage, "orders-0", "CREATE DATABASE appdb;").await;
+    let stage = Stage::ready(Setup::new(5_311)).await;
+    dba(&stage, "orders-0", "CREATE DATABASE appdb; ALTER DATABASE appdb SET READ_ONLY;").await;
     let is_named = |stage: &Stage| {
         stage.group()["status"]["warnings"].to_string().contains("appdb on orders-0")
     };
@@ -96,6 +95,7 @@ async fn a_database_that_stays_on_the_primary_only_is_named_until_the_spec_lists
             is_named(stage) && !stage.events("DatabaseNotInGroup").is_empty()
         })
         .await;
+    dba(&stage, "orders-0", "ALTER DATABASE appdb SET READ_WRITE;").await;
     stage.change(|spec| spec["databases"] = json!([{ "name": "orders" }, { "name": "appdb" }]));
     stage.until("added", seconds(60), |stage| !is_named(stage) && stage.is_ready()).await;
 }
