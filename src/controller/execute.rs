@@ -22,11 +22,12 @@ use crate::{
     k8s,
     leader::Permits,
     model::ReplicaName,
-    sql::{Answer, Batch, Error, RunAs, statement::grant_control},
+    sql::{Answer, Batch, Error, RunAs, SHARED_SESSION_TIMEOUT, statement::grant_control},
     telemetry::{Health, metrics::Outcome},
 };
 use futures::future::{BoxFuture, join_all};
-use std::{fmt, time::Duration};
+use std::{fmt, future::pending, sync::Arc, time::Duration};
+use tokio::{sync::Mutex, time::sleep};
 
 /// How long a reconcile waits for the steps that it has sent in lanes. A failure of the primary is
 /// not noticed meanwhile.
@@ -199,7 +200,11 @@ impl<E: Executor> Execution<'_, E> {
             Some(_) if !self.executor.is_due(step, position) => return StepStart::Skipped,
             Some(replica) => {
                 let batches = self.executor.batches(step).await;
-                RunningStep::send(step.clone(), replica, batches, self.permits)
+                let mut all = batches.iter().flat_map(|(_, batches)| batches);
+                let queues =
+                    position == StepPosition::Lane && all.any(|batch| batch.login == RunAs::Admin);
+                let queue = queues.then(|| self.queue_of(replica));
+                RunningStep::send(step.clone(), replica, batches, self.permits, queue)
             }
             None if position == StepPosition::Chain => return StepStart::ToBeWritten,
             None => match self.executor.background_write(step) {
@@ -211,6 +216,13 @@ impl<E: Executor> Execution<'_, E> {
         };
         self.executor.running().push(running);
         StepStart::Sent
+    }
+
+    /// The queue in which the administrator's steps of all lanes wait for an instance.
+    fn queue_of(&mut self, replica: &ReplicaName) -> Queue {
+        let running = self.executor.running().iter();
+        let mut others = running.filter(|running| running.step.instance() == Some(replica));
+        others.find_map(|running| running.queue.clone()).unwrap_or_default()
     }
 
     /// Takes the writes, and waits for the running steps. Returns whether all have succeeded.
@@ -276,22 +288,44 @@ pub fn describe_step(step: &impl Executable) -> String {
     }
 }
 
+/// Steps take turns on an instance. Waiting for a turn has no time limit and is no failure. The
+/// chain's steps do not queue, so they wait for one statement at most.
+type Queue = Arc<Mutex<()>>;
+
+/// Runs `work` when its turn has come. Slow work goes on, and lets the next one begin.
+async fn in_turn<T>(queue: Option<Queue>, work: impl Future<Output = T>) -> T {
+    let Some(queue) = queue else { return work.await };
+    let turn = queue.lock().await;
+    let pass_on = async {
+        sleep(SHARED_SESSION_TIMEOUT).await;
+        drop(turn);
+        pending().await
+    };
+    tokio::select! {
+        biased;
+        answer = work => answer,
+        never = pass_on => never,
+    }
+}
+
 /// A step while it runs in the background. The caller first checks whether the same step runs
 /// already, so that it is not sent twice.
 pub struct RunningStep<S> {
     pub step: S,
     lane: Option<String>,
+    queue: Option<Queue>,
     task: Task<StepResult>,
 }
 
 impl<S: Executable> RunningStep<S> {
     /// Sends batches to a replica, one after the other. If `batches` is an error, that error
     /// becomes the answer.
-    pub fn send(
+    fn send(
         step: S,
         replica: &ReplicaName,
         batches: Result<(Instances, Vec<Batch>), Error>,
         permits: &Permits,
+        queue: Option<Queue>,
     ) -> Self {
         let replica = replica.clone();
         let permits = permits.clone();
@@ -317,11 +351,12 @@ impl<S: Executable> RunningStep<S> {
             }
             Ok(rows)
         };
-        Self::spawn(step, async { StepResult::Instance(work.await) })
+        let work = in_turn(queue.clone(), Box::pin(work));
+        Self { queue, ..Self::spawn(step, async { StepResult::Instance(work.await) }) }
     }
 
     fn spawn(step: S, work: impl Future<Output = StepResult> + Send + 'static) -> Self {
-        Self { lane: step.lane().map(|(name, _)| name), step, task: Task::spawn(work) }
+        Self { lane: step.lane().map(|(name, _)| name), step, queue: None, task: Task::spawn(work) }
     }
 
     /// Waits at most `timeout` for the answer. If the step still runs, it is returned as the error.

@@ -28,7 +28,7 @@ use tokio_util::compat::{Compat, TokioAsyncWriteCompatExt};
 
 /// A batch of the administrator that runs for longer keeps its connection to itself, and the next
 /// batch opens another one.
-const SHARED_SESSION_TIMEOUT: Duration = Duration::from_secs(1);
+pub const SHARED_SESSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Opens byte streams to instances.
 pub trait Dial: Send + Sync + 'static {
@@ -213,12 +213,12 @@ impl Servers {
         batch: &str,
         within: Duration,
     ) -> Result<Vec<Vec<Row>>, Error> {
-        let deadline = Instant::now() + within;
         let cached = self.cached(target);
         let late = |what: &str| format!("no {what} within {} ms", within.as_millis());
-        let Ok(mut cached) = timeout_at(deadline, cached.lock()).await else {
+        let Ok(mut cached) = tokio::time::timeout(within, cached.lock()).await else {
             return Err(Error::Retry(late("turn")));
         };
+        let deadline = Instant::now() + within;
         // The session is taken out of the cache, so that a caller who drops this future also drops
         // the connection.
         let kept = cached

@@ -27,7 +27,7 @@ pub mod twin;
 pub mod unlisted;
 pub mod watchdog;
 
-pub use connect::{Dial, Servers, Target, Tcp};
+pub use connect::{Dial, SHARED_SESSION_TIMEOUT, Servers, Target, Tcp};
 pub use error::Error;
 pub use excerpt::excerpt;
 pub use limits::{Duplex, Stream};

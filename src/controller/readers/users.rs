@@ -16,9 +16,12 @@ use crate::{
     model::{DatabaseName, ReplicaName, name::is_same},
     sql::{Batch, probe},
 };
+use futures::{StreamExt as _, stream};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TITLE: &str = "reading its database users";
+/// Each database needs a login of its own.
+const MAX_OPEN_READS: usize = 4;
 
 struct FoundUsers {
     primary: ReplicaName,
@@ -96,9 +99,13 @@ async fn ask(
 ) -> FoundUsers {
     let mut by_database = BTreeMap::new();
     let mut error = None;
-    for database in &databases {
+    let reads = Vec::from_iter(databases.iter().map(async |database| {
         let batch = Batch { database: Some(database.clone()), ..query(probe::USERS) };
-        match instances.run(&primary, &batch).await.and_then(|answer| probe::read_users(&answer)) {
+        (database, instances.run(&primary, &batch).await)
+    }));
+    for (database, answer) in stream::iter(reads).buffered(MAX_OPEN_READS).collect::<Vec<_>>().await
+    {
+        match answer.and_then(|answer| probe::read_users(&answer)) {
             Ok(users) => drop(by_database.insert(database.clone(), users)),
             Err(why) => error = Some(format!("{database} on {primary}: {why}")),
         }

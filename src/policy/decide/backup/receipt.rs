@@ -122,11 +122,16 @@ pub struct Files {
     pub stripes: u32,
 }
 
+/// What the names of backups from this second begin with. Later ones sort after it.
+pub fn name_of_time(at: Timestamp) -> String {
+    at.strftime("%Y%m%dT%H%M%SZ").to_string()
+}
+
 impl Files {
     pub fn new(at: Timestamp, kind: BackupKind, epoch: u64, stripes: u32, random: u16) -> Self {
         let word = KINDS.iter().find(|(known, _)| *known == kind).map_or("", |(_, word)| word);
         Self {
-            stem: format!("{}-{word}-e{epoch}-{random:04x}", at.strftime("%Y%m%dT%H%M%SZ")),
+            stem: format!("{}-{word}-e{epoch}-{random:04x}", name_of_time(at)),
             kind,
             epoch,
             stripes,

@@ -264,3 +264,17 @@ fn other_sids(view: &View<'_>, primary: &Facts, logins: &[Login]) -> Option<Diff
     let cause = format!("login SID differs from the primary: {}", list(found)?);
     Some(Difference::new(Reason::LoginsDiffer, Message::with_remedy(cause, remedy)))
 }
+
+/// How many logins are on every replica and have their users, if more than one is incomplete.
+pub fn progress(view: &View<'_>) -> Option<String> {
+    let on_primary = view.primary_facts()?;
+    let mut logins = desired(view.observation);
+    logins.retain(|login| login.name.as_str() != backup::LOGIN);
+    let is_complete = |login: &&Login| {
+        let is_right = |database| user_state(on_primary, login, database) == Some(UserState::Right);
+        lacking(view, login).next().is_none() && login.databases.keys().all(is_right)
+    };
+    let complete = logins.iter().filter(is_complete).count();
+    (complete + 1 < logins.len())
+        .then(|| format!("{complete} of {} logins are complete; ", logins.len()))
+}

@@ -166,6 +166,9 @@ fn logins(view: &View<'_>, _: &mut Election) -> PartPlan {
     // They wait for the databases of a restore.
     let missing =
         first(Reason::LoginMissing).filter(|_| restore::state(view.observation).is_none());
+    let missing = missing.map(|(reason, message)| {
+        (reason, message.prefixed(spec_login::progress(view).unwrap_or_default()))
+    });
     let waits = missing.or_else(|| first(Reason::LoginsDiffer));
     PartPlan::work(differences.into_iter().flat_map(|difference| difference.steps))
         .waits(Concern::Logins, waits)
