@@ -16,7 +16,7 @@ pub mod upgrade;
 
 pub use apply::with_selector;
 pub use error::Error;
-pub use read::{Data, text};
+pub use read::{Data, text, versioned};
 pub use sets::{is_workload, sizes};
 
 use crate::leader::Permits;

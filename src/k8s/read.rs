@@ -92,19 +92,31 @@ impl Kube {
         namespace: &str,
         name: &str,
     ) -> Result<Option<(Data, String)>, Error> {
-        check_name("Secret", name)?;
-        let named = self.named::<Secret>(namespace, name);
-        let Some(secret) = named.get().await? else { return Ok(None) };
-        if secret.type_.as_deref() == Some(TOKEN) {
-            let why =
-                format!("{} is a service account token, which a spec may not use", named.what);
-            return Err(Error::Refused(why));
-        }
-        let version = format!(
-            "{}/{}",
-            secret.uid().unwrap_or_default(),
-            secret.resource_version().unwrap_or_default()
-        );
-        Ok(Some((data(secret), version)))
+        self.whole_secret(namespace, name).await?.map(versioned).transpose()
     }
+
+    /// A Secret with its metadata, apart from `managedFields`.
+    pub async fn whole_secret(&self, namespace: &str, name: &str) -> Result<Option<Secret>, Error> {
+        check_name("Secret", name)?;
+        let mut secret = self.get::<Secret>(namespace, name).await?;
+        secret.iter_mut().for_each(|secret| secret.metadata.managed_fields = None);
+        Ok(secret)
+    }
+}
+
+/// The data of a Secret that a spec may use, and its version.
+pub fn versioned(secret: Secret) -> Result<(Data, String), Error> {
+    if secret.type_.as_deref() == Some(TOKEN) {
+        return Err(Error::Refused(format!(
+            "Secret {}/{} is a service account token, which a spec may not use",
+            secret.namespace().unwrap_or_default(),
+            secret.name_any()
+        )));
+    }
+    let version = format!(
+        "{}/{}",
+        secret.uid().unwrap_or_default(),
+        secret.resource_version().unwrap_or_default()
+    );
+    Ok((data(secret), version))
 }

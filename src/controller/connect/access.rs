@@ -3,18 +3,19 @@
 
 use super::{
     instances::Access,
+    login_secrets::LoginSecrets,
     passwords::{self, OwnPasswords},
     tls::{self, BEGIN, CA, CHAIN, KEY},
     trust::{KnownCertificate, Trust},
 };
 use crate::{
     controller::watch::pod::WatchedPods,
-    k8s::{Data, Error, Kube, text},
+    k8s::{Data, Error, Kube, text, versioned},
     model::{Group, ReplicaName, backup::LOGIN, name::hash, passwords::entry_name},
     resources,
     sql::{Secret, password_on},
 };
-use futures::future::try_join;
+use futures::future::{join_all, try_join};
 use jiff::Timestamp;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -30,7 +31,32 @@ pub async fn named(
     name: &str,
     keys: &[&str],
 ) -> Result<Result<(Data, String), String>, Error> {
-    let (secret, at) = match kube.versioned_secret(&group.namespace, name).await {
+    with_keys(name, keys, kube.versioned_secret(&group.namespace, name).await)
+}
+
+/// What the API server has answered for a Secret.
+type Found = Result<Option<(Data, String)>, Error>;
+
+/// Reads these Secrets at the same time, unless this round has read them.
+pub async fn in_round<'a>(
+    kube: &Kube,
+    group: &Group,
+    secrets: &LoginSecrets,
+    names: Vec<&'a String>,
+) -> Vec<Found> {
+    let read = async |name: &'a String| {
+        secrets.get(kube, &group.namespace, name).await?.map(versioned).transpose()
+    };
+    let reads = Vec::from_iter(names.into_iter().map(&read));
+    join_all(reads).await
+}
+
+fn with_keys(
+    name: &str,
+    keys: &[&str],
+    found: Found,
+) -> Result<Result<(Data, String), String>, Error> {
+    let (secret, at) = match found {
         Ok(Some(found)) => found,
         Ok(None) => return Ok(Err(format!("Secret {name} does not exist"))),
         Err(Error::Refused(why)) => return Ok(Err(why)),
@@ -96,7 +122,17 @@ impl Read {
         keys: &[&str],
         needed_by: Option<&str>,
     ) -> Result<(Data, String), String> {
-        let found = named(kube, group, name, keys).await.map(|found| {
+        self.note(name, keys, needed_by, kube.versioned_secret(&group.namespace, name).await)
+    }
+
+    fn note(
+        &mut self,
+        name: &str,
+        keys: &[&str],
+        needed_by: Option<&str>,
+        found: Found,
+    ) -> Result<(Data, String), String> {
+        let found = with_keys(name, keys, found).map(|found| {
             let (secret, version) = found?;
             check_encoding(name, &secret, keys).map(|()| (secret, version))
         });
@@ -176,7 +212,13 @@ impl Read {
 }
 
 /// Reads the Secrets of a group. `known` is what this process has read before.
-pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Timestamp) -> Read {
+pub async fn read(
+    kube: &Kube,
+    group: &Group,
+    secrets: &LoginSecrets,
+    known: Option<&Access>,
+    wall: Timestamp,
+) -> Read {
     let mut read = Read::default();
     let password = |secret: &Data, key: &str| text(secret, key).map(Secret::new);
     let operator = resources::operator_secret_name(group.name.as_str());
@@ -207,19 +249,18 @@ pub async fn read(kube: &Kube, group: &Group, known: Option<&Access>, wall: Time
     let resource_version =
         |login: &str, at: &str| Some((login.to_owned(), at.split_once('/')?.1.to_owned()));
     let mut password_versions = BTreeMap::from_iter(resource_version("sa", &sa_at));
-    for login in &group.logins {
+    let names = group.logins.iter().map(|login| &login.password_secret.0).collect();
+    let found = in_round(kube, group, secrets, names).await;
+    for (login, found) in group.logins.iter().zip(found) {
         let (name, key) = &login.password_secret;
         let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
-        if let Ok((secret, at)) = read.secret(kube, group, name, &[key], needed_by.as_deref()).await
-        {
-            logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
-            version.push_str(&format!(
-                "; {} {}",
-                entry_name(login.name.as_str()),
-                with_key(&at, key)
-            ));
-            password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
-        }
+        let Ok((secret, at)) = read.note(name, &[key], needed_by.as_deref(), found) else {
+            secrets.forget(name);
+            continue;
+        };
+        logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
+        version.push_str(&format!("; {} {}", entry_name(login.name.as_str()), with_key(&at, key)));
+        password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
     }
     if let (Some(authorities), Some(look), Some(act)) =
         (trust.present(), password(&ours, "look"), password(&ours, "act"))

@@ -3,12 +3,13 @@
 use super::{
     access::{self, Read, SECRET_READ_INTERVAL},
     instances::{Access, Instances},
+    login_secrets::LoginSecrets,
     passwords,
     trust::Trust,
 };
 use crate::{
     controller::{
-        runtime::{failures::Failures, requeue::UNDECIDED_RETRY_DELAY},
+        runtime::{background::Housekeeping, failures::Failures, requeue::UNDECIDED_RETRY_DELAY},
         shared::Shared,
         watch::{pod::WatchedPod, snapshot::Snapshot},
     },
@@ -21,7 +22,8 @@ use crate::{
     },
     sql::{managed::key_files::sealing_key, statement::name::SA},
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use futures::future::{OptionFuture, join};
+use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// How often the operator reads the Secrets while something is wrong with them.
@@ -42,8 +44,21 @@ pub enum Urgency {
     LoginRefused,
 }
 
+/// A read of the Secrets that has not been taken yet.
+struct PendingRead {
+    /// `None`: the Secrets that the spec names are unchanged, and the others were not due.
+    work: Housekeeping<Option<Read>>,
+    group: Arc<Group>,
+    /// Whether it follows a change, and not the passing of time.
+    was_expired: bool,
+}
+
 #[derive(Default)]
 pub struct Credentials {
+    reading: Option<PendingRead>,
+    login_secrets: Arc<LoginSecrets>,
+    /// When their present round began, and for which generation of the spec.
+    round: Option<(Instant, i64)>,
     /// What the Secrets hold.
     access: Option<Arc<Access>>,
     /// When they were read, and for which generation of the spec. `None`: they have to be read.
@@ -81,9 +96,18 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the Secrets if that is due. Returns whether a Secret that Quorate generates itself has
-    /// to be re-created.
-    pub async fn refresh(&mut self, shared: &Shared, group: &Group, urgency: Urgency) -> bool {
+    /// Reads the Secrets if that is due.
+    pub async fn refresh(&mut self, shared: &Shared, group: &Arc<Group>, urgency: Urgency) {
+        self.begin_read(shared, group, urgency);
+        self.finish_read(shared, pending()).await;
+    }
+
+    pub fn is_reading(&self) -> bool {
+        self.reading.is_some()
+    }
+
+    /// Begins to read the Secrets if that is due.
+    pub fn begin_read(&mut self, shared: &Shared, group: &Arc<Group>, urgency: Urgency) {
         let is_wrong = self.error.is_some() || self.unusable.is_some();
         let is_routine = urgency == Urgency::Idle && !is_wrong;
         let read = self.read.filter(|(_, generation)| *generation == group.generation);
@@ -96,18 +120,47 @@ impl Credentials {
             Urgency::Electing => ELECTION_SECRET_MAX_AGE,
             _ => SECRET_READ_INTERVAL,
         };
-        if self.access.is_some() && age.is_some_and(|age| age <= every) {
-            return false;
+        let is_round_over = self.round.is_none_or(|(at, generation)| {
+            generation != group.generation || at.elapsed() > every.max(SECRET_READ_INTERVAL)
+        });
+        let is_fresh = self.access.is_some() && age.is_some_and(|age| age <= every);
+        if is_fresh && !is_round_over || self.is_reading() && read.is_some() {
+            return;
+        }
+        self.read = Some((Instant::now(), group.generation));
+        if is_round_over {
+            self.round = self.read;
+            self.login_secrets.begin_round();
         }
         let waits =
             is_routine && age.is_some() && self.turn.is_some_and(|turn| turn > Instant::now());
-        if waits && self.named_are_unchanged(&shared.kube, group).await {
-            self.read = Some((Instant::now(), group.generation));
+        let named = waits.then(|| self.named.clone());
+        let (kube, wall) = (shared.kube.clone(), shared.wall());
+        let (spec, secrets, known) =
+            (group.clone(), self.login_secrets.clone(), self.access.clone());
+        let work = Housekeeping::spawn(async move {
+            if let Some(named) = named
+                && are_unchanged(&kube, &spec, &secrets, &named).await
+            {
+                return None;
+            }
+            Some(access::read(&kube, &spec, &secrets, known.as_deref(), wall).await)
+        });
+        self.reading =
+            Some(PendingRead { work, group: group.clone(), was_expired: read.is_none() });
+    }
+
+    /// Takes the read that has begun, unless `urgent` ends first. Returns whether a Secret that
+    /// Quorate generates itself has to be re-created.
+    pub async fn finish_read(&mut self, shared: &Shared, urgent: impl Future<Output = ()>) -> bool {
+        let Some(reading) = &mut self.reading else { return false };
+        let Some(read) = reading.work.unless(urgent).await else { return false };
+        let (Some(PendingRead { group, was_expired, .. }), Some(read)) =
+            (self.reading.take(), read)
+        else {
             return false;
-        }
-        let Read { access, wrong, unusable, gone, certificate, named, is_history_stored } =
-            access::read(&shared.kube, group, self.access.as_deref(), shared.wall()).await;
-        self.read = Some((Instant::now(), group.generation));
+        };
+        let Read { access, wrong, unusable, gone, certificate, named, is_history_stored } = read;
         self.read_all = Some(Instant::now());
         self.turn = Some(shared.secret_read_limit.next_turn(self.turn));
         self.named = named;
@@ -120,7 +173,7 @@ impl Credentials {
         }
         self.error = (!wrong.is_empty()).then(|| wrong.join("; "));
         // A missing Secret is not re-created at once if that was just tried.
-        let is_missing = gone && self.access.is_some() && age.is_some();
+        let is_missing = gone && self.access.is_some() && !was_expired;
         // If a Secret is gone, the operator goes on with the passwords that it read before.
         if let Some(access) = access {
             // If nothing has changed, the old value stays. Open connections refer to it, so a new
@@ -153,25 +206,30 @@ impl Credentials {
         self.same_password.get(login).is_some_and(|all| all.iter().any(|known| known == version))
     }
 
-    async fn named_are_unchanged(&self, kube: &Kube, group: &Group) -> bool {
-        for (name, known) in &self.named {
-            if !matches!(kube.versioned_secret(&group.namespace, name).await, Ok(Some((_, now))) if now == *known)
-            {
-                return false;
-            }
-        }
-        true
+    /// Makes the next reconcile read all Secrets.
+    pub fn expire(&mut self) {
+        (self.read, self.round) = (None, None);
     }
 
-    /// Makes the next reconcile read the Secrets.
-    pub fn expire(&mut self) {
+    /// The same without those of the logins.
+    pub fn expire_generated(&mut self) {
         self.read = None;
+    }
+
+    /// The same with this one of them.
+    pub fn expire_secret(&mut self, name: &str) {
+        self.login_secrets.forget(name);
+        self.expire_generated();
     }
 
     /// Every instance has the present passwords, and their Secret has no earlier ones any more.
     pub fn forget_earlier(&mut self) {
         if let Some(access) = &mut self.access {
             Arc::make_mut(access).earlier.clear();
+        }
+        // A read that runs still has them.
+        if self.reading.take().is_some() {
+            self.read = None;
         }
         // A write of the history may have overtaken that step.
         self.is_history_stored = false;
@@ -215,6 +273,7 @@ impl Credentials {
             access: self.access.clone().ok_or_else(|| {
                 self.unusable.clone().unwrap_or_else(|| "its Secrets do not exist yet".into())
             }),
+            login_secrets: self.login_secrets.clone(),
             credentials: Arc::new(self.accepted.clone()),
             addresses: Arc::new(snapshot.addresses()),
             origins: Arc::new(snapshot.origins()),
@@ -267,16 +326,29 @@ impl Credentials {
             return;
         }
         self.published = authorities;
-        if !self.is_history_stored {
-            let of_passwords = passwords::store(kube, group, access.all_own()).await;
-            let of_trust = access::store_trust(kube, group, &access.trust).await;
-            failures.result(
-                "storing its earlier passwords and certificates",
-                &of_passwords.and(of_trust),
-            );
+        let history = OptionFuture::from((!self.is_history_stored).then(|| {
+            let of_passwords = passwords::store(kube, group, access.all_own());
+            join(of_passwords, access::store_trust(kube, group, &access.trust))
+        }));
+        let bundle = access::publish(kube, group, access, &snapshot.pods, self.sealing_key.clone());
+        let (history, published) = join(history, bundle).await;
+        if let Some((of_passwords, of_trust)) = history {
+            let stored = of_passwords.and(of_trust);
+            failures.result("storing its earlier passwords and certificates", &stored);
         }
-        let published =
-            access::publish(kube, group, access, &snapshot.pods, self.sealing_key.clone()).await;
         failures.result("publishing its CA bundle", &published);
     }
+}
+
+/// Whether Secrets still have these versions.
+async fn are_unchanged(
+    kube: &Kube,
+    group: &Group,
+    secrets: &LoginSecrets,
+    known: &[(String, String)],
+) -> bool {
+    let names = known.iter().map(|(name, _)| name).collect();
+    let found = access::in_round(kube, group, secrets, names).await;
+    let mut pairs = found.iter().zip(known);
+    pairs.all(|(found, (_, known))| matches!(found, Ok(Some((_, now))) if now == known))
 }

@@ -1,6 +1,6 @@
 //! The instances of one group: which login the operator uses where, and batches with deadlines.
 
-use super::{passwords::OwnPasswords, trust::Trust};
+use super::{login_secrets::LoginSecrets, passwords::OwnPasswords, trust::Trust};
 use crate::{
     decide::observation::Origin,
     model::{DatabaseName, Group, LoginName, ReplicaName, service::SQL_PORT},
@@ -97,6 +97,7 @@ pub struct Instances {
     pub group: Arc<Group>,
     /// Passwords and certificates, or why there are none.
     pub access: Result<Arc<Access>, String>,
+    pub login_secrets: Arc<LoginSecrets>,
     /// The passwords that each instance accepted last, until it has received the present ones.
     pub credentials: Arc<BTreeMap<ReplicaName, Arc<Access>>>,
     /// Authorities for replicas that may still present an older certificate.

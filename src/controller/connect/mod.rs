@@ -4,6 +4,7 @@ pub mod access;
 pub mod copied;
 pub mod credentials;
 pub mod instances;
+pub mod login_secrets;
 pub mod logs;
 pub mod passwords;
 pub mod probes;

@@ -5,8 +5,8 @@
 //! plan's steps: first those that must run in order (`chain`), then the independent ones (`lanes`).
 
 use super::{
-    answers, in_flight::shows_early, observe::Observed, state::State, status::stored,
-    writes::KubeWriter,
+    answers, in_flight::shows_early, observe::Observed, primary_watch::PrimaryWatch, state::State,
+    status::stored, writes::KubeWriter,
 };
 use crate::{
     controller::{
@@ -14,6 +14,7 @@ use crate::{
         execute::{self, Ended, Executor, RunningStep, StepPosition, StepResult},
         runtime::{
             failures::{BACKOFF_THRESHOLD, Failures, GroupProgress},
+            requeue::{MIN_RECONCILE_DELAY, Undecided},
             step::{Executable, PlanResult, STEP_WAIT_TIMEOUT},
             wakeups::Wakeup,
         },
@@ -136,16 +137,18 @@ pub struct Executed {
     pub is_electing: bool,
 }
 
-/// Applies the group's Kubernetes objects, then executes the plan.
+/// Applies the group's Kubernetes objects, then executes the plan. An election does not wait for
+/// the objects. Fails if the primary is lost meanwhile, because the plan is outdated then.
 pub async fn execute(
-    shared: &Shared,
+    shared: &Arc<Shared>,
     observed: Observed,
     plan: Plan,
     wakeup: &Wakeup,
     state: &mut State,
-) -> Executed {
+) -> Result<Executed, Undecided> {
     let Observed { mut observation, object, instances, snapshot } = observed;
     publish_own_state(shared, &observation, &instances, &snapshot, state).await;
+    let watch = PrimaryWatch::new(&object, &instances, &state.probes);
     let mut writes = KubeWriter::new(shared, object, snapshot);
     let mut actor = Actor {
         shared,
@@ -156,7 +159,10 @@ pub async fn execute(
         routed: None,
         for_background: None,
     };
-    let refusal = actor.apply(wakeup.take_drift()).await;
+    let refusal = actor.apply(wakeup.take_drift(), &watch).await;
+    if actor.state.applied.is_running() && !watch.is_lost() {
+        return Err(Undecided::Retry(MIN_RECONCILE_DELAY));
+    }
     let is_refused = refusal.is_some();
     let plan = match refusal {
         Some((reason, message)) => decide::decide_refused(&observation, reason, message),
@@ -180,7 +186,7 @@ pub async fn execute(
         state.update.remember(&observation, state.spec.group());
     }
     let is_electing = stored::record_of(&writes.object).is_some_and(|record| record.is_under_way());
-    Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing }
+    Ok(Executed { observation, instances, writes, plan, done, routed, is_overtaken, is_electing })
 }
 
 /// Stores the previous passwords and pod settings for the next operator process, and publishes the
@@ -205,7 +211,7 @@ async fn publish_own_state(
 
 /// Everything that the operator needs to execute the steps of a plan.
 struct Actor<'a> {
-    shared: &'a Shared,
+    shared: &'a Arc<Shared>,
     instances: &'a Instances,
     writes: &'a mut KubeWriter,
     /// The observation from which the plan was decided.
@@ -250,7 +256,15 @@ impl Actor<'_> {
 
     /// Applies the group's Kubernetes objects if the spec has changed, they were edited, or a retry
     /// is due. Returns a reason and a message if a new group cannot start because one was refused.
-    async fn apply(&mut self, has_drifted: bool) -> Option<(Reason, Message)> {
+    async fn apply(
+        &mut self,
+        has_drifted: bool,
+        watch: &PrimaryWatch,
+    ) -> Option<(Reason, Message)> {
+        if has_drifted {
+            self.state.applied.expire();
+        }
+        self.finish_applying(watch).await;
         let State { applied, failures, credentials, spec, update, .. } = &mut *self.state;
         if self.observation.group.paused {
             failures.applied(None);
@@ -261,19 +275,28 @@ impl Actor<'_> {
             let stored = status.and_then(|status| status.objects_checksum.as_ref());
             applied.take_over(self.shared, self.observation, stored, spec.group());
         }
-        if has_drifted || applied.is_due(self.observation) {
+        if !applied.is_running() && applied.is_due(self.observation) {
             // During a rolling update, a StatefulSet may have to keep the previous pod settings. So
             // nothing is applied until those settings have been read from its annotation.
             if !update.has_recalled {
                 failures.applied(Some("the previous pod settings are not known yet".into()));
                 return None;
             }
-            failures.applied(applied.apply(self.shared, self.observation, spec.group()).await);
+            applied.begin(self.shared, self.observation, spec.group());
+            self.finish_applying(watch).await;
+        }
+        self.state.applied.refusal.clone()
+    }
+
+    async fn finish_applying(&mut self, watch: &PrimaryWatch) {
+        let State { applied, failures, credentials, .. } = &mut *self.state;
+        let urgent = watch.until_lost(self.instances);
+        if let Some(error) = applied.finish(self.observation, urgent).await {
+            failures.applied(error);
             if applied.refusal.is_none() {
-                credentials.expire();
+                credentials.expire_generated();
             }
         }
-        applied.refusal.clone()
     }
 }
 
@@ -297,7 +320,8 @@ impl Executor for Actor<'_> {
     }
 
     fn has_objects(&self) -> bool {
-        !self.observation.is_applied() || !self.state.failures.is_failing(&Work::Apply)
+        !self.state.applied.is_running()
+            && (!self.observation.is_applied() || !self.state.failures.is_failing(&Work::Apply))
     }
 
     fn is_due(&self, step: &Step, position: StepPosition) -> bool {

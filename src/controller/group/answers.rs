@@ -87,7 +87,7 @@ fn of_kubernetes(
         Step::WriteConnectionSecret(name) if answer.is_ok() => {
             state.readers.connection_secrets.written(name);
             // It may hold a new password, which the instances need at once.
-            state.credentials.expire();
+            state.credentials.expire_secret(name);
         }
         Step::ReplaceCopiedPasswords(_) => state.credentials.expire(),
         Step::ForgetEarlierPasswords if answer.is_ok() => state.credentials.forget_earlier(),

@@ -3,7 +3,10 @@
 use super::objects;
 use crate::{
     api::AvailabilityGroup,
-    controller::{runtime::backoff::Tries, shared::Shared},
+    controller::{
+        runtime::{background::Housekeeping, backoff::Tries},
+        shared::Shared,
+    },
     decide::{Observation, Reason, diagnose::list},
     k8s,
     model::{Group, Message, group::Pods},
@@ -38,6 +41,17 @@ pub struct Applied {
     /// The [`objects::checksum`] of the group's Kubernetes objects, taken just before they were
     /// last applied. `None` if that attempt did not fully succeed.
     pub checksum: Option<String>,
+    /// Whether the objects have to be applied again, although the fingerprint is the same.
+    is_expired: bool,
+    running: Option<Housekeeping<ApplyAttempt>>,
+}
+
+/// One attempt to apply a group's Kubernetes objects.
+struct ApplyAttempt {
+    fingerprint: String,
+    checksum: Option<String>,
+    spec: Option<Arc<Group>>,
+    outcome: Result<objects::Volumes, k8s::Error>,
 }
 
 impl Applied {
@@ -66,7 +80,8 @@ impl Applied {
         // admission webhook may take seconds to refuse the same object again.
         let is_electing = observation.record.as_ref().is_some_and(|record| record.is_under_way());
         let may_retry = !is_electing || observation.election_age >= SLOW_ELECTION_THRESHOLD;
-        self.fingerprint != Some(objects::fingerprint(observation))
+        self.is_expired
+            || self.fingerprint != Some(objects::fingerprint(observation))
             || self.is_retry_due() && may_retry
     }
 
@@ -84,29 +99,51 @@ impl Applied {
 
     /// Makes the next reconcile apply the group's Kubernetes objects again.
     pub fn expire(&mut self) {
-        self.fingerprint = None;
+        self.is_expired = true;
     }
 
-    /// Creates and updates the group's Kubernetes objects. Returns an error message if one of them
-    /// was refused, or a volume claim has been missing for too long.
-    pub async fn apply(
+    pub fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// Begins to create and update the group's Kubernetes objects.
+    pub fn begin(
         &mut self,
-        shared: &Shared,
+        shared: &Arc<Shared>,
         observation: &Observation,
         spec: Option<&Arc<Group>>,
-    ) -> Option<String> {
-        let wanted = Some(objects::fingerprint(observation));
+    ) {
+        let fingerprint = objects::fingerprint(observation);
         let checksum = objects::checksum(shared, observation);
-        let mut undone = Vec::new();
-        let mut outcome = objects::apply(shared, observation, &mut undone).await;
         let pods = &observation.group.pods;
         let has_metadata = self.group.as_ref().is_some_and(|applied| {
             applied.pods.labels == pods.labels && applied.pods.annotations == pods.annotations
         });
-        if outcome.is_ok() && !has_metadata {
-            outcome = objects::update_metadata(&shared.kube, &observation.group).await.and(outcome);
-        }
-        announce_undone(shared, &observation.group, undone);
+        let (shared, observation, spec) = (shared.clone(), observation.clone(), spec.cloned());
+        self.is_expired = false;
+        self.running = Some(Housekeeping::spawn(async move {
+            let mut undone = Vec::new();
+            let mut outcome = objects::apply(&shared, &observation, &mut undone).await;
+            if outcome.is_ok() && !has_metadata {
+                let updated = objects::update_metadata(&shared.kube, &observation.group).await;
+                outcome = updated.and(outcome);
+            }
+            announce_undone(&shared, &observation.group, undone);
+            ApplyAttempt { fingerprint, checksum, spec, outcome }
+        }));
+    }
+
+    /// Waits for the attempt that runs, if one does, unless `urgent` ends first. The result is an
+    /// error message if an object was refused, or a volume claim has been missing for too long.
+    pub async fn finish(
+        &mut self,
+        observation: &Observation,
+        urgent: impl Future<Output = ()>,
+    ) -> Option<Option<String>> {
+        let ApplyAttempt { fingerprint, checksum, spec, outcome } =
+            self.running.as_mut()?.unless(urgent).await?;
+        self.running = None;
+        let wanted = Some(fingerprint);
         let (refused, missing) = match &outcome {
             Ok(volumes) if volumes.refused.is_some() => (volumes.refused.clone(), None),
             Ok(volumes) => (None, volumes.missing.clone()),
@@ -124,11 +161,11 @@ impl Applied {
         self.checksum = if self.tries.is_none() { checksum } else { None };
         let error = if self.has_failed_for(CLAIM_TIMEOUT) { refused.or(missing) } else { refused };
         if error.is_none() {
-            self.group = spec.cloned();
+            self.group = spec;
         }
         self.fingerprint = wanted;
         self.refusal = outcome.err().and_then(|error| refusal(observation, &error));
-        error
+        Some(error)
     }
 
     /// Whether a paused group has spec changes that wait for the pause to end. The spec is compared

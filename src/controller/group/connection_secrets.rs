@@ -7,7 +7,7 @@
 use crate::{
     api::AvailabilityGroup,
     controller::{
-        connect::{access::SECRET_READ_INTERVAL, instances::Access},
+        connect::{instances::Access, login_secrets::LoginSecrets},
         readers::{ReadContext, Reader},
         runtime::background::{Background, MINIMAL_WAIT_TIMEOUT, QUERY_WAIT_TIMEOUT},
         shared::Shared,
@@ -22,12 +22,14 @@ use crate::{
     },
     resources::{self, GROUP, PASSWORD, connection},
 };
+use futures::future::join_all;
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, LazyLock},
+    time::Duration,
 };
 
 #[derive(Default)]
@@ -37,6 +39,10 @@ pub struct ConnectionSecrets {
     known: Option<BTreeSet<String>>,
     /// A hash of all inputs of the connection Secrets. A change triggers a new comparison.
     inputs: String,
+    /// The Services and the role for which the Secrets were read.
+    place: Option<String>,
+    /// The round of reads that was compared last.
+    round: u64,
     /// The names of the connection Secrets whose content was outdated at the last comparison with
     /// these inputs.
     outdated: Background<BTreeSet<String>>,
@@ -46,7 +52,7 @@ pub struct ConnectionSecrets {
 
 impl Reader for ConnectionSecrets {
     fn is_due(&self) -> bool {
-        self.outdated.is_due(SECRET_READ_INTERVAL)
+        self.outdated.is_running()
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
@@ -88,7 +94,16 @@ impl Reader for ConnectionSecrets {
             && desired::traffic_name(observation).is_none()
             && !is_stage
             && matches!(role::of(observation), GroupRole::Production | GroupRole::Follower);
-        let place = (&services, has_users, lacks_host, is_stage);
+        let secrets = &instances.login_secrets;
+        let place = format!("{:?}", (&services, has_users, lacks_host, is_stage));
+        // When users move, another group may just have written the Secrets.
+        if self.place.replace(place.clone()).is_some_and(|before| before != place) {
+            secrets.begin_round();
+        }
+        if self.round != secrets.round() {
+            self.round = secrets.round();
+            self.outdated.expire();
+        }
         let inputs = (group.generation, &access.version, place, &authorities, &accepted);
         let inputs = hash(&format!("{inputs:?}"));
         if self.inputs != inputs {
@@ -101,6 +116,7 @@ impl Reader for ConnectionSecrets {
                 kube: shared.kube.clone(),
                 group: group.clone(),
                 access: access.clone(),
+                secrets: secrets.clone(),
                 groups: groups_beside(shared, group),
                 services,
                 authorities,
@@ -114,7 +130,7 @@ impl Reader for ConnectionSecrets {
         });
         let compare = || Arc::clone(&writer).outdated();
         let timeout = if context.is_steady { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
-        self.outdated.ask_and_wait(SECRET_READ_INTERVAL, timeout, compare).await;
+        self.outdated.ask_and_wait(Duration::MAX, timeout, compare).await;
         if self.outdated.get().is_none() || lacks_host {
             let names = listed(group).map(|(_, secret)| secret.name.clone());
             observation.upkeep.unread_secrets.extend(names);
@@ -214,6 +230,7 @@ pub struct SecretWriter {
     kube: Kube,
     group: Arc<Group>,
     access: Arc<Access>,
+    secrets: Arc<LoginSecrets>,
     groups: Vec<GroupBeside>,
     services: GroupName,
     authorities: String,
@@ -234,17 +251,16 @@ impl SecretWriter {
     /// The names of the connection Secrets that have to be rewritten. A Secret that cannot be
     /// compared is included, so that its write hits the same error and reports it.
     async fn outdated(self: Arc<Self>) -> Option<BTreeSet<String>> {
-        let mut names = BTreeSet::new();
-        for (login, secret) in listed(&self.group) {
-            if !self.is_current(login, secret).await.unwrap_or(false) {
-                names.insert(secret.name.clone());
-            }
-        }
-        Some(names)
+        let checks = listed(&self.group).map(|(login, secret)| self.is_current(login, secret));
+        let checks = Vec::from_iter(checks);
+        let answers = join_all(checks).await;
+        let outdated = listed(&self.group).zip(answers).filter(|(_, answer)| *answer != Ok(true));
+        Some(outdated.map(|((_, secret), _)| secret.name.clone()).collect())
     }
 
     async fn is_current(&self, login: &Login, secret: &ConnectionSecret) -> Result<bool, Error> {
-        let live = self.kube.get::<Secret>(&self.group.namespace, &secret.name).await?;
+        let live = self.secrets.get(&self.kube, &self.group.namespace, &secret.name).await?;
+        let _permit = self.secrets.calls.acquire().await;
         if self.password_to_follow(login, secret, live.as_ref()).await?.is_some() {
             return Ok(false);
         }
@@ -263,6 +279,7 @@ impl SecretWriter {
         else {
             return Ok(());
         };
+        let _permit = self.secrets.calls.acquire().await;
         let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
         let former = if live.is_none() { self.former_secret(login).await? } else { None };
         let password = former.as_ref().and_then(connection::password_in_strings);

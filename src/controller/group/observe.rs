@@ -6,7 +6,10 @@
 //! probes. Background queries (`readers.rs`) and timers come last, because they depend on the
 //! probes.
 
-use super::{answers, deleted, replicas, rollout, stalled, state::State, status::stored};
+use super::{
+    answers, deleted, primary_watch::PrimaryWatch, replicas, rollout, stalled, state::State,
+    status::stored,
+};
 use crate::{
     api::{
         AvailabilityGroup, Failover, GroupRequest as _, condition::is_true,
@@ -18,7 +21,7 @@ use crate::{
         readers::{ReadContext, Reader as _},
         runtime::{
             failures::Failures,
-            requeue::{UNDECIDED_RETRY_DELAY, Undecided},
+            requeue::{MIN_RECONCILE_DELAY, UNDECIDED_RETRY_DELAY, Undecided},
             wakeups::Key,
         },
         shared::{Before, Shared, UNREAD, condition_of},
@@ -62,6 +65,12 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     if !state.spec.is_of(&object) {
         (instances, snapshot) = connect(shared, &object, state).await?;
         probe(&object, &instances, &snapshot, state).await;
+    }
+    // Only an election goes on without the Secrets.
+    if state.credentials.is_reading()
+        && !PrimaryWatch::new(&object, &instances, &state.probes).is_lost()
+    {
+        return Err(Undecided::Retry(MIN_RECONCILE_DELAY));
     }
 
     let observation =
@@ -155,16 +164,22 @@ async fn connect(
     state: &mut State,
 ) -> Result<(Instances, Snapshot), Undecided> {
     let group = spec(shared, object, state).await.ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?;
-    let snapshot = Snapshot::new(&shared.stores, &group);
     let urgency = match state.requeue.reason() {
         _ if state.probes.is_login_refused() => Urgency::LoginRefused,
         Some(reason) if reason.is_idle() => Urgency::Idle,
         Some(reason) if reason.has(Effect::Electing) => Urgency::Electing,
         _ => Urgency::Working,
     };
-    if state.credentials.refresh(shared, &group, urgency).await {
-        state.applied.expire();
+    state.credentials.begin_read(shared, &group, urgency);
+    if state.credentials.is_reading() {
+        let snapshot = Snapshot::new(&shared.stores, &group);
+        let instances = state.credentials.instances(shared, &group, &snapshot);
+        let watch = PrimaryWatch::new(object, &instances, &state.probes);
+        if state.credentials.finish_read(shared, watch.until_lost(&instances)).await {
+            state.applied.expire();
+        }
     }
+    let snapshot = Snapshot::new(&shared.stores, &group);
     let instances = state.credentials.instances(shared, &group, &snapshot);
     state.credentials.review(&shared.kube, &group, &mut state.failures).await;
     Ok((instances, snapshot))

@@ -11,11 +11,11 @@ use crate::{
     },
     decide::decide,
 };
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// Runs one reconcile: observe, decide, execute, report. Returns the pause until the next one.
 async fn reconcile(
-    shared: &Shared,
+    shared: &Arc<Shared>,
     key: &Key,
     wakeup: &Wakeup,
     state: &mut State,
@@ -23,13 +23,13 @@ async fn reconcile(
     let observed = Box::pin(observe(shared, key, state)).await?;
     let plan = decide(&observed.observation);
     schedule::leave_idle_for(&plan, state)?;
-    let executed = Box::pin(execute(shared, observed, plan, wakeup, state)).await;
+    let executed = Box::pin(execute(shared, observed, plan, wakeup, state)).await?;
     report(shared, &executed, state).await;
     Ok(Box::pin(schedule::after(shared, executed, wakeup, state)).await)
 }
 
 /// Reconciles the group until it is deleted.
-pub async fn run(shared: &Shared, key: &Key, wakeup: &Wakeup) {
+pub async fn run(shared: &Arc<Shared>, key: &Key, wakeup: &Wakeup) {
     let mut state = State::default();
     let mut turn = schedule::first_turn(shared, key, wakeup).await;
     // The future is boxed, so that the variables of a reconcile take memory only while it runs.

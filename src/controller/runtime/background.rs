@@ -46,6 +46,35 @@ pub async fn ended<T: Send + 'static>(
     task.as_mut()?.within(timeout).await.inspect(|_| *task = None)
 }
 
+/// Work that a reconcile usually waits for, but that no election needs.
+pub struct Housekeeping<T> {
+    task: Task<T>,
+    began: Instant,
+}
+
+impl<T: Send + 'static> Housekeeping<T> {
+    pub fn spawn(work: impl Future<Output = T> + Send + 'static) -> Self {
+        Self { task: Task::spawn(work), began: Instant::now() }
+    }
+
+    /// Waits for the result. `None`: `urgent` has ended first, and the work goes on. Quick work
+    /// ends before `urgent` is started. A panic of the work becomes one of the caller.
+    pub async fn unless(&mut self, urgent: impl Future<Output = ()>) -> Option<T> {
+        let urgent = async {
+            time::sleep_until(self.began + QUERY_WAIT_TIMEOUT).await;
+            urgent.await;
+        };
+        tokio::select! {
+            biased;
+            ended = &mut self.task.0 => match ended.map_err(JoinError::try_into_panic) {
+                Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                ended => ended.ok(),
+            },
+            () = Box::pin(urgent) => None,
+        }
+    }
+}
+
 /// Data that is read in the background, so that nothing important waits for it.
 pub struct Background<T> {
     /// The last answer.

@@ -1,0 +1,61 @@
+//! Watches the primary while a reconcile waits for Secrets or for the group's Kubernetes objects.
+//! With a slow API server that takes many seconds, and a failover must not wait for it.
+
+use super::status::stored;
+use crate::{
+    api::AvailabilityGroup,
+    controller::connect::{
+        instances::{Instances, query},
+        probes::{PROBE_WAIT_TIMEOUT, Probes},
+    },
+    model::ReplicaName,
+    sql::probe,
+};
+use std::{future::pending, time::Duration};
+use tokio::time::{sleep, timeout};
+
+const PRIMARY_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What the last probes have shown.
+pub enum PrimaryWatch {
+    /// The group is new or hibernates, or the operator cannot log in. Nobody waits for an election.
+    NoClients,
+    Serves(ReplicaName),
+    Lost,
+}
+
+impl PrimaryWatch {
+    pub fn new(object: &AvailabilityGroup, instances: &Instances, probes: &Probes) -> Self {
+        let hibernates = object.status.as_ref().is_some_and(|status| status.hibernation.is_some());
+        match stored::record_of(object) {
+            None => Self::NoClients,
+            Some(record) if record.bootstrapping || hibernates || instances.access.is_err() => {
+                Self::NoClients
+            }
+            Some(record) if record.is_settled() && probes.serves(Some(&record)) => {
+                Self::Serves(record.primary().clone())
+            }
+            Some(_) => Self::Lost,
+        }
+    }
+
+    pub fn is_lost(&self) -> bool {
+        matches!(self, Self::Lost)
+    }
+
+    /// Returns as soon as the group may need an election.
+    pub async fn until_lost(&self, instances: &Instances) {
+        let primary = match self {
+            Self::NoClients => return pending().await,
+            Self::Lost => return,
+            Self::Serves(primary) => primary,
+        };
+        // Only a primary answers it with a row.
+        let batch = query(probe::watch_batch(&instances.group.name));
+        while let Ok(Ok(answer)) = timeout(PROBE_WAIT_TIMEOUT, instances.run(primary, &batch)).await
+            && answer.iter().any(|rows| !rows.is_empty())
+        {
+            sleep(PRIMARY_POLL_INTERVAL).await;
+        }
+    }
+}
