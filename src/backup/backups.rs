@@ -2,6 +2,7 @@
 //! may be a million objects.
 
 use super::{
+    ends,
     error::{BackupError, BackupResult},
     line::{Withheld, read_records},
     pod::BackupPod,
@@ -9,7 +10,7 @@ use super::{
 use crate::{
     decide::backup::{
         archive::Archive,
-        lines::{History, Lines},
+        lines::{History, Lines, RECORDS},
         receipt::{StoredObject, catalogues, is_folder_of},
     },
     model::{
@@ -31,8 +32,8 @@ const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) struct Backups<'a> {
     pub pod: &'a BackupPod,
     pub group: GroupName,
-    /// A partial listing of the store that shows which folders exist. It has the full backups, and
-    /// each folder's files up to the first backup manifest.
+    /// A partial listing of the store that shows which folders exist. It has each folder's files
+    /// up to the first backup manifest, and at least one full backup if the folder has any.
     outline: Vec<StoredObject>,
     pub lines: Lines,
     withheld: Withheld,
@@ -42,24 +43,48 @@ fn folder(name: &str) -> &str {
     name.rsplit_once('/').map_or("", |(folder, _)| folder)
 }
 
+/// The outline of the folder at `path` in the group's folder. Tells `lines` when it was written to.
+async fn outline_of(
+    pod: &BackupPod,
+    group: &GroupName,
+    path: String,
+    lines: &parking_lot::Mutex<Lines>,
+) -> BackupResult<Vec<StoredObject>> {
+    let mut outline = Vec::new();
+    let mut has_manifest = false;
+    for object in ends::both(pod, &format!("{group}/{path}")).await? {
+        let object = StoredObject { name: format!("{path}/{}", object.name), ..object };
+        lines.lock().add_object(&object);
+        if !has_manifest || is_of_full_backup(&object) {
+            has_manifest |= object.name.ends_with(".json");
+            outline.push(object);
+        }
+    }
+    Ok(outline)
+}
+
+fn is_of_full_backup(object: &StoredObject) -> bool {
+    object.name.contains("Z-full-")
+}
+
 impl<'a> Backups<'a> {
     pub async fn open(pod: &'a BackupPod, group: &GroupName) -> BackupResult<Self> {
-        pod.retry_for(FIRST_LISTING_TIMEOUT, || Self::list(pod, group)).await
+        let first = || async { pod.map_store_error(pod.bucket()?.folders(group.as_str()).await) };
+        pod.retry_for(FIRST_LISTING_TIMEOUT, first).await?;
+        pod.retry(|| Self::list(pod, group)).await
     }
 
     pub async fn list(pod: &'a BackupPod, group: &GroupName) -> BackupResult<Self> {
-        let mut lines = Lines::default();
-        let mut known = BTreeSet::<String>::new();
-        let wanted = |object: &StoredObject| {
-            lines.add_object(object);
-            let name = &object.name;
-            let is_first = !known.contains(folder(name));
-            if is_first && name.ends_with(".json") {
-                known.insert(folder(name).into());
-            }
-            is_first || name.contains("Z-full-")
-        };
-        let outline = pod.map_store_error(pod.bucket()?.list(group.as_str(), wanted).await)?;
+        let folders = async |path: String| pod.map_store_error(pod.bucket()?.folders(&path).await);
+        let mut paths = Vec::new();
+        for line in folders(group.to_string()).await?.into_iter().filter(|line| line != RECORDS) {
+            let databases = folders(format!("{group}/{line}")).await?;
+            paths.extend(databases.into_iter().map(|database| format!("{line}/{database}")));
+        }
+        let lines = parking_lot::Mutex::new(Lines::default());
+        let listings = paths.into_iter().map(|path| outline_of(pod, group, path, &lines)).collect();
+        let outline = ends::together(listings).await?.concat();
+        let mut lines = lines.into_inner();
         let withheld = read_records(pod, group, &mut lines).await?;
         Ok(Self { pod, group: group.clone(), outline, lines, withheld })
     }
@@ -90,14 +115,16 @@ impl<'a> Backups<'a> {
 
     /// Maps the point in time of each `Backup` object, in Unix seconds, to the number of databases
     /// whose full backup for that point is still in the store.
-    pub fn kept(&self) -> BTreeMap<i64, u32> {
+    /// This lists the group's whole folder.
+    pub async fn kept(&self) -> BackupResult<BTreeMap<i64, u32>> {
+        let listed = self.pod.bucket()?.list(self.group.as_str(), is_of_full_backup).await;
+        let fulls = self.pod.map_store_error(listed)?;
         let mut kept = BTreeMap::new();
-        let receipts =
-            catalogues(&self.outline).into_iter().flat_map(|(_, catalogue)| catalogue.receipts);
+        let receipts = catalogues(&fulls).into_iter().flat_map(|(_, catalogue)| catalogue.receipts);
         for receipt in receipts.filter(|receipt| receipt.keep.is_some()) {
             *kept.entry(receipt.ended.as_second()).or_default() += 1;
         }
-        kept
+        Ok(kept)
     }
 
     /// A partial catalogue of backups that shows which databases have any. It lacks most log

@@ -264,9 +264,14 @@ impl<'a> DatabaseLoops<'a> {
         let is_behind =
             self.chain().last_log().is_some_and(|log| database.backed_up > Some(log.last));
         let is_stale = self.known.lock().listed != state;
+        let is_first = self.known.lock().chain.is_none();
+        let was_taken = is_first && self.back_up_first_log(&observed, &database).await?;
         if is_stale || is_behind && !database.pressure.waits_for_seeding() {
             drop(self.refresh(&observed.at).await?);
             self.known.lock().listed = state;
+        }
+        if was_taken {
+            return Ok(true);
         }
         let round = self.known.lock().round != Some(observed.round);
         match due::log(&self.chain(), &observed.primary, &database, round) {
@@ -283,6 +288,29 @@ impl<'a> DatabaseLoops<'a> {
                 self.take(&observed, &database, BackupKind::Log).await?;
             }
         }
+        self.known.lock().round = Some(observed.round);
+        Ok(true)
+    }
+
+    /// A new pod continues the log chain before it lists the whole folder, which may take minutes.
+    /// Returns whether it has taken a log backup.
+    async fn back_up_first_log(
+        &self,
+        observed: &PrimaryProbe,
+        database: &BackupHistory,
+    ) -> BackupResult<bool> {
+        let recent = self.folder.recent(&observed.primary).await?;
+        let round = self.known.lock().round != Some(observed.round);
+        let due = due::log(&recent, &observed.primary, database, round);
+        if recent.last_log().is_none() || due != Some(Log::Take) {
+            return Ok(false);
+        }
+        let _permit = self.shared.logs.acquire().await;
+        // The next attempt meets the error again, and the data backups may have to cure it first.
+        let Ok((receipt, header)) = self.back_up(observed, database, BackupKind::Log).await else {
+            return Ok(false);
+        };
+        self.folder.write_manifest(&receipt, Some(&header)).await?;
         self.known.lock().round = Some(observed.round);
         Ok(true)
     }
@@ -326,11 +354,22 @@ impl<'a> DatabaseLoops<'a> {
         database: &BackupHistory,
         kind: BackupKind,
     ) -> BackupResult<()> {
+        let (receipt, header) = self.back_up(observed, database, kind).await?;
+        self.add(observed, receipt, Some(&header)).await
+    }
+
+    /// Writes the files of a backup, but not its manifest.
+    async fn back_up(
+        &self,
+        observed: &PrimaryProbe,
+        database: &BackupHistory,
+        kind: BackupKind,
+    ) -> BackupResult<(Receipt, Header)> {
         let (receipt, header) =
             self.folder.take(&observed.at, &observed.primary, database, kind).await?;
         let used = header.certificates.iter().map(|thumbprint| (thumbprint.clone(), receipt.ended));
         self.known.lock().certificates.extend(used);
-        self.add(observed, receipt, Some(&header)).await
+        Ok((receipt, header))
     }
 
     async fn add(

@@ -2,14 +2,19 @@
 //! because restores and retention take a manifest as proof of a complete backup.
 
 use super::{
+    ends,
     error::{BackupError, BackupResult},
     keys,
     pod::{BackupPod, supported},
 };
 use crate::{
     decide::backup::{
+        chain::Chain,
         due::{self, BackupHistory, Primary},
-        receipt::{self, Catalogue, EPOCHS_PER_ERA, Files, Header, MAX_STRIPES, Orphan, Receipt},
+        receipt::{
+            self, Catalogue, EPOCHS_PER_ERA, Files, Header, MAX_STRIPES, Orphan, Receipt,
+            StoredObject,
+        },
     },
     model::{
         DatabaseName,
@@ -191,6 +196,17 @@ impl<'a> Folder<'a> {
 
     pub async fn list(&self) -> BackupResult<Catalogue> {
         Ok(Catalogue::new(&self.pod.list(&self.path).await?))
+    }
+
+    /// The end of the restore chain, with the last log backup if the folder has one.
+    pub async fn recent(&self, primary: &Primary) -> BackupResult<Chain> {
+        let has_log = |objects: &[StoredObject], since| {
+            let chain = Chain::new(&Catalogue::new(objects).receipts);
+            chain.last_log().is_some_and(|log| log.written() >= since)
+        };
+        let now = primary.now.min((self.pod.world.now)());
+        let objects = ends::recent(self.pod, &self.path, now, has_log).await?;
+        Ok(Chain::new(&Catalogue::new(&objects).receipts))
     }
 
     /// Reads the header of a backup, and fails if the backup is incomplete. An S3 object appears

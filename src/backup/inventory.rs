@@ -100,7 +100,7 @@ async fn take(pod: &BackupPod, shared: &StreamContext<'_>) -> BackupResult<Inven
         at,
         lines,
         of_predecessors: earlier.iter().flat_map(lines_until_switch).take(MAX_LINES).collect(),
-        kept: Some(backups.kept()).filter(|kept| kept.len() <= MAX_REPORTED_BACKUPS),
+        kept: Some(backups.kept().await?).filter(|kept| kept.len() <= MAX_REPORTED_BACKUPS),
     })
 }
 

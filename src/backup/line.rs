@@ -10,13 +10,13 @@
 //! folder.
 
 use super::{
+    ends,
     error::{BackupError, BackupResult},
     folder::Folder,
     pod::BackupPod,
 };
 use crate::{
     decide::backup::{
-        chain::Chain,
         due::{BackupHistory, Primary},
         lines::{self, Lines, RECORDS},
     },
@@ -198,13 +198,16 @@ async fn compare(
     databases: &Databases,
 ) -> BackupResult<Option<Unchecked>> {
     let mut unchecked = Unchecked::new();
-    for (name, database) in databases {
-        let chain = match Folder::new(pod, line, name, database).list().await {
+    let folders = databases.iter().map(|(name, database)| Folder::new(pod, line, name, database));
+    let listings = folders.map(|folder| async move { Ok(folder.recent(primary).await) }).collect();
+    let chains = ends::together(listings).await?;
+    for ((name, database), listed) in databases.iter().zip(chains) {
+        let chain = match listed {
             Err(error) if error.cause == Some(BackupFault::Unsupported) => {
                 unchecked.insert(name.clone(), error);
                 continue;
             }
-            listed => Chain::new(&listed?.receipts),
+            listed => listed?,
         };
         match lines::is_ahead(&chain, primary, database, (pod.world.now)()) {
             Some(true) => {

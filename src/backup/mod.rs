@@ -15,6 +15,7 @@ mod contents;
 mod copy;
 mod database;
 mod drill;
+mod ends;
 mod error;
 mod folder;
 mod import;

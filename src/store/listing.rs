@@ -14,12 +14,12 @@ const HIDDEN: &AsciiSet = &CONTROLS.add(b'%').add(b'/').add(b'.').add(b'&').add(
 #[derive(Clone, Copy)]
 pub(super) struct Listing {
     root: &'static str,
-    name: &'static str,
+    names: &'static [&'static str],
 }
 
 impl Listing {
-    pub const S3: Self = Self { root: "ListBucketResult", name: "<Key>" };
-    pub const AZURE: Self = Self { root: "EnumerationResults", name: "<Name>" };
+    pub const S3: Self = Self { root: "ListBucketResult", names: &["<Key>", "<Prefix>"] };
+    pub const AZURE: Self = Self { root: "EnumerationResults", names: &["<Name>"] };
 
     /// Fails unless the page is the answer to the request. A gateway may send a page of its own with
     /// status 200, and so may S3 with an error (S3 API reference, ListObjectsV2).
@@ -32,20 +32,20 @@ impl Listing {
             let why = "it ends a listing early, without the continuation token of ListObjectsV2";
             return Err(Error::Refused(why.into()));
         }
-        Ok(self.wrap_names(page))
+        Ok(self.names.iter().fold(page.into(), |page, tag| wrap_names(&page, tag)))
     }
+}
 
-    fn wrap_names(self, page: &str) -> String {
-        let mut parts = page.split(self.name);
-        let mut wrapped = parts.next().unwrap_or_default().to_string();
-        for part in parts {
-            let (name, rest) = part.split_at(part.find('<').unwrap_or_default());
-            wrapped.push_str(self.name);
-            wrapped.extend(utf8_percent_encode(name, HIDDEN));
-            wrapped.push_str(rest);
-        }
-        wrapped
+fn wrap_names(page: &str, tag: &str) -> String {
+    let mut parts = page.split(tag);
+    let mut wrapped = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let (name, rest) = part.split_at(part.find('<').unwrap_or_default());
+        wrapped.push_str(tag);
+        wrapped.extend(utf8_percent_encode(name, HIDDEN));
+        wrapped.push_str(rest);
     }
+    wrapped
 }
 
 fn root(page: &str) -> Option<String> {

@@ -35,6 +35,26 @@ enum StoreClient {
     Azure(BlobContainer),
 }
 
+/// What a listing asks for.
+#[derive(Clone, Copy)]
+enum Extent<'a> {
+    /// The objects in and below a folder: after this name, and at most so many.
+    Below(Option<&'a str>, usize),
+    /// Only what is in the folder itself. Its folders are returned like empty objects.
+    Folders,
+}
+
+/// Whether Quorate may have written an object. Fails if it says that its folder is too new.
+fn is_own(object: &StoredObject) -> Result<bool, Error> {
+    format_in(&object.name).map_or(Ok(()), Format::check)?;
+    Ok(is_plain(&object.name))
+}
+
+/// Quorate writes no name that it could not read or delete.
+fn is_plain(name: &str) -> bool {
+    !name.is_empty() && Path::parse(name).is_ok_and(|path| path.as_ref() == name)
+}
+
 /// A client for a store. All folders lie in the store's path.
 pub struct Bucket {
     client: StoreClient,
@@ -95,13 +115,26 @@ impl Bucket {
         folder: &str,
         mut wanted: impl FnMut(&StoredObject) -> bool + Send,
     ) -> Result<Vec<StoredObject>, Error> {
-        self.pages(folder, None, usize::MAX, &mut |object| {
-            format_in(&object.name).map_or(Ok(()), Format::check)?;
-            // Quorate writes no name that it could not read or delete.
-            Ok(Path::parse(&object.name).is_ok_and(|path| path.as_ref() == object.name)
-                && wanted(object))
-        })
-        .await
+        self.pages(folder, Extent::Below(None, usize::MAX), &mut |it| Ok(is_own(it)? && wanted(it)))
+            .await
+    }
+
+    /// The first `most` of these objects whose names are greater than `after`.
+    pub async fn list_after(
+        &self,
+        folder: &str,
+        after: Option<&str>,
+        most: usize,
+    ) -> Result<Vec<StoredObject>, Error> {
+        let mut wanted = |it: &StoredObject| Ok(is_own(it)? && Some(it.name.as_str()) > after);
+        self.pages(folder, Extent::Below(after, most), &mut wanted).await
+    }
+
+    /// The names of the folders in a folder. Fails if that folder is too new.
+    pub async fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
+        let found =
+            self.pages(folder, Extent::Folders, &mut |it| is_own(it).map(|_| false)).await?;
+        Ok(found.into_iter().map(|folder| folder.name).filter(|name| is_plain(name)).collect())
     }
 
     /// The first `most` files in and below a folder of somebody else's, whose names are greater
@@ -113,14 +146,16 @@ impl Bucket {
         most: usize,
     ) -> Result<Vec<StoredObject>, Error> {
         // Some servers ignore the offset, and Azure includes it.
-        self.pages(folder, after, most, &mut |object| Ok(Some(object.name.as_str()) > after)).await
+        self.pages(folder, Extent::Below(after, most), &mut |object| {
+            Ok(Some(object.name.as_str()) > after)
+        })
+        .await
     }
 
     async fn pages(
         &self,
         folder: &str,
-        after: Option<&str>,
-        most: usize,
+        extent: Extent<'_>,
         wanted: &mut (dyn FnMut(&StoredObject) -> Result<bool, Error> + Send),
     ) -> Result<Vec<StoredObject>, Error> {
         let (client, listing): (&dyn PaginatedListStore, _) = match &self.client {
@@ -128,7 +163,12 @@ impl Bucket {
             StoreClient::Azure(container) => (&container.client, Listing::AZURE),
         };
         let prefix = self.prefix(folder);
+        let (after, most, delimiter) = match extent {
+            Extent::Below(after, most) => (after, most, None),
+            Extent::Folders => (None, usize::MAX, Some("/".into())),
+        };
         let mut options = PaginatedListOptions {
+            delimiter,
             offset: after.map(|after| format!("{prefix}{after}")),
             // As many as S3 sends. Azure would send 5,000.
             max_keys: Some(most.min(1_000)),
@@ -139,6 +179,11 @@ impl Bucket {
         loop {
             let within = Some(prefix.as_str()).filter(|prefix| !prefix.is_empty());
             let page = client.list_paginated(within, options.clone()).await?;
+            found.extend(page.result.common_prefixes.iter().filter_map(|folder| {
+                let key = listing::unwrapped(folder.as_ref());
+                let name = key.strip_prefix(&prefix)?.strip_suffix('/')?.into();
+                Some(StoredObject { name, bytes: 0, stored: Timestamp::default() })
+            }));
             for listed in page.result.objects {
                 let key = listing::unwrapped(listed.location.as_ref());
                 // Consoles make an empty object for each folder.
