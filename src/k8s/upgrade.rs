@@ -139,12 +139,16 @@ impl Kube {
         outcome
     }
 
-    /// Files of a ConfigMap by name. `None`: it does not exist.
-    pub async fn files(&self, namespace: &str, name: &str) -> Result<Option<Data>, Error> {
+    /// Files of a ConfigMap by name, and its resourceVersion. `None`: it does not exist.
+    pub async fn files(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<(Data, String)>, Error> {
         let Some(map) = self.get::<ConfigMap>(namespace, name).await? else { return Ok(None) };
         let texts = map.data.into_iter().flatten().map(|(name, text)| (name, text.into_bytes()));
         let binary = map.binary_data.into_iter().flatten().map(|(name, bytes)| (name, bytes.0));
-        Ok(Some(texts.chain(binary).collect()))
+        Ok(Some((texts.chain(binary).collect(), map.metadata.resource_version.unwrap_or_default())))
     }
 
     /// The pull Secrets of a service account. `None`: it does not exist.

@@ -1,8 +1,8 @@
 //! Builds the observation of an upgrade.
 
 use super::{
-    dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, slot::SlotObserver, traffic,
-    transfer::TransferObserver, verify::VerifyQueries,
+    dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, script::ScriptReader,
+    slot::SlotObserver, traffic, transfer::TransferObserver, verify::VerifyQueries,
 };
 use crate::{
     api::{self, RollingUpgrade},
@@ -77,6 +77,7 @@ pub struct Observer {
     surroundings: Option<(Instant, Surroundings)>,
     /// When the certificates were compared, and what was wrong.
     certificate: Option<(Instant, Option<CertificateProblem>)>,
+    script: ScriptReader,
     dry_runs: DryRuns,
     /// When the verification began, and its queries.
     verification: Option<(i64, VerifyQueries)>,
@@ -266,10 +267,10 @@ impl Observer {
         let unselected = traffic::unselected(&shared.kube, desired, &services).await?;
         let (script, script_files) = match &self.surroundings {
             // Once production is read-only, later changes of the script are ignored.
-            Some((_, known)) if step.is_read_only() => {
+            Some((_, known)) if step.is_read_only() || step == UpgradeStep::Succeeded => {
                 (known.script.clone(), known.script_files.clone())
             }
-            _ => super::script::read(shared, desired).await,
+            _ => self.script.read(shared, desired).await,
         };
         let surroundings = Surroundings { services, unselected, script, script_files };
         self.surroundings = Some((Instant::now(), surroundings.clone()));

@@ -14,36 +14,63 @@ use serde_json::Value;
 /// Most names in a list of the status.
 const MAX_NAMES: usize = 1_000;
 
-pub async fn read(
-    shared: &Shared,
-    desired: &DesiredUpgrade,
-) -> (ScriptFacts, Option<ScriptStatus>) {
-    let without_files = match &desired.script {
-        Script::Files { config_map, files, variables, .. } => {
-            match shared.kube.files(&desired.namespace, config_map).await {
-                Ok(Some(found)) => match ParsedScript::read(found, files, variables) {
-                    Ok(script) => return ready(script),
-                    Err(faults) => ScriptFacts::Wrong(faults.join("; ")),
-                },
-                Ok(None) => {
-                    ScriptFacts::Wrong(format!("ConfigMap {config_map} does not exist; apply it"))
-                }
-                Err(error) => ScriptFacts::Unknown(error.to_string()),
-            }
-        }
-        Script::Nothing => ScriptFacts::Ready(String::new()),
-        Script::Job(template) => {
-            let template = Value::Object(template.clone());
-            flaw(&template).map_or_else(
-                || ScriptFacts::Ready(hash(&template.to_string())),
-                |flaw| ScriptFacts::Wrong(flaw.into()),
-            )
-        }
-    };
-    (without_files, None)
+type Checked = (ScriptFacts, Option<ScriptStatus>);
+
+/// Parses each version of a ConfigMap once.
+#[derive(Default)]
+pub struct ScriptReader {
+    /// The spec's script and the version of its ConfigMap, and what they gave.
+    last: Option<((Script, String), Checked)>,
 }
 
-fn ready(script: ParsedScript) -> (ScriptFacts, Option<ScriptStatus>) {
+impl ScriptReader {
+    pub async fn read(&mut self, shared: &Shared, desired: &DesiredUpgrade) -> Checked {
+        let without_files = match &desired.script {
+            Script::Files { config_map, files, variables, .. } => {
+                match shared.kube.files(&desired.namespace, config_map).await {
+                    Ok(Some((found, version))) => {
+                        let (files, variables) = (files.clone(), variables.clone());
+                        let parse = move || match ParsedScript::read(found, &files, &variables) {
+                            Ok(script) => ready(script),
+                            Err(faults) => (ScriptFacts::Wrong(faults.join("; ")), None),
+                        };
+                        return self.once((desired.script.clone(), version), parse).await;
+                    }
+                    Ok(None) => ScriptFacts::Wrong(format!(
+                        "ConfigMap {config_map} does not exist; apply it"
+                    )),
+                    Err(error) => ScriptFacts::Unknown(error.to_string()),
+                }
+            }
+            Script::Nothing => ScriptFacts::Ready(String::new()),
+            Script::Job(template) => {
+                let template = Value::Object(template.clone());
+                flaw(&template).map_or_else(
+                    || ScriptFacts::Ready(hash(&template.to_string())),
+                    |flaw| ScriptFacts::Wrong(flaw.into()),
+                )
+            }
+        };
+        (without_files, None)
+    }
+
+    /// A large script takes a second, for which no other group's reconcile should wait.
+    async fn once(
+        &mut self,
+        inputs: (Script, String),
+        parse: impl FnOnce() -> Checked + Send + 'static,
+    ) -> Checked {
+        if let Some((_, checked)) = self.last.as_ref().filter(|(known, _)| *known == inputs) {
+            return checked.clone();
+        }
+        match tokio::task::spawn_blocking(parse).await {
+            Ok(checked) => self.last.insert((inputs, checked)).1.clone(),
+            Err(error) => (ScriptFacts::Unknown(error.to_string()), None),
+        }
+    }
+}
+
+fn ready(script: ParsedScript) -> Checked {
     let files = script.files.into_iter().map(|file| file.name).take(MAX_NAMES).collect();
     let skipped = script.skipped.into_iter().take(MAX_NAMES).collect();
     (ScriptFacts::Ready(script.sha256), Some(ScriptStatus { files, skipped }))
