@@ -16,9 +16,15 @@ use std::collections::BTreeSet;
 
 /// The user and the group of SQL Server's image, and of Quorate's own.
 pub(super) const USER_ID: i64 = 10_001;
-/// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves to
-/// another replica, which takes a real SQL Server 3 to 6 seconds.
+/// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves
+/// to another replica, which takes a real SQL Server 3 to 6 seconds.
 const PRE_STOP_DELAY_SECONDS: i64 = 20;
+/// The same for any other replica. In this time Quorate suspends its copies, so that commits do not
+/// wait for it until the session times out.
+const SECONDARY_PRE_STOP_DELAY_SECONDS: i64 = 6;
+/// The volume in which a pod finds its role label, and its folder.
+const ROLE_VOLUME: &str = "quorate-role";
+const ROLE_FOLDER: &str = "/var/opt/quorate";
 /// The server itself replaces the image's start script, which does not pass SIGTERM on. With that
 /// script, every pod would end by SIGKILL after its whole grace period.
 pub(super) const SERVER: &str = "/opt/mssql/bin/sqlservr";
@@ -236,10 +242,15 @@ fn sidecar(container: Value) -> Value {
     merged(json!({ "securityContext": context }), container)
 }
 
-/// The volume with the certificate of SQL Server, and those of the spec.
+/// The volumes with the certificate of SQL Server and with the pod's role, and those of the spec.
 pub(super) fn server_volumes(group: &Group, settings: &PodSettings) -> Vec<Value> {
     let tls = secret_volume("tls", &server_secret_name(group), &["tls.crt", "tls.key"]);
-    [tls].into_iter().chain(settings.items("volumes")).collect()
+    let label = json!({ "fieldPath": format!("metadata.labels['{}']", super::ROLE) });
+    let files = json!({ "items": [{ "path": "role", "fieldRef": label }] });
+    [tls, json!({ "name": ROLE_VOLUME, "downwardAPI": files })]
+        .into_iter()
+        .chain(settings.items("volumes"))
+        .collect()
 }
 
 /// A volume with these keys of a Secret, which only the user and the group of the pod may read
@@ -357,8 +368,11 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
     let pods = &group.pods;
     let edition = if mode.holds_data() { &pods.edition } else { &pods.configuration_only_edition };
     let (secret, key) = &pods.admin_secret;
-    let mut mounts =
-        vec![json!({ "name": "data", "mountPath": "/var/opt/mssql" }), mount("tls", TLS)];
+    let mut mounts = vec![
+        json!({ "name": "data", "mountPath": "/var/opt/mssql" }),
+        mount("tls", TLS),
+        mount(ROLE_VOLUME, ROLE_FOLDER),
+    ];
     let mut env = vec![
         json!({ "name": "ACCEPT_EULA", "value": "Y" }),
         json!({ "name": "MSSQL_PID", "value": product_id(edition) }),
@@ -395,13 +409,25 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
             "tcpSocket": { "port": "sql" }, "periodSeconds": 1,
             "failureThreshold": STARTUP_TIMEOUT_SECONDS,
         },
-        "lifecycle": { "preStop": { "sleep": { "seconds": PRE_STOP_DELAY_SECONDS } } },
+        "lifecycle": { "preStop": { "exec": { "command": ["/bin/sh", "-c", pre_stop_script()] } } },
         "resources": settings.resources,
         "terminationMessagePolicy": LAST_WORDS,
         "securityContext": confined_server(),
         "volumeMounts": mounts,
     });
     merged(container, pod_fields(settings, &["envFrom"]))
+}
+
+/// The script that delays SIGTERM until Quorate has acted. Nobody depends on an instance to which no
+/// other replica is connected. That is checked only once, because a switchover ends the connections
+/// and still needs the instance. In `/proc/net/tcp`, ports are hexadecimal and 01 means established
+/// (Linux, `proc_net_tcp.rst`).
+fn pre_stop_script() -> String {
+    format!(
+        "cat /proc/net/tcp* | grep -qE ':{ENDPOINT_PORT:04X} ([0-9A-F:]+ )?01 ' || exit 0; \
+         if grep -q primary {ROLE_FOLDER}/role; then sleep {PRE_STOP_DELAY_SECONDS}; \
+         else sleep {SECONDARY_PRE_STOP_DELAY_SECONDS}; fi"
+    )
 }
 
 /// Containers know Enterprise Developer as `Developer` (MicrosoftDocs/sql-docs pull request 10232).

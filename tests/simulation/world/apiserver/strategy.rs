@@ -35,6 +35,10 @@ pub fn complete(
             "Invalid value: a lowercase RFC 1123 subdomain",
         ));
     }
+    // An apply of labels may arrive just after its pod has gone.
+    if kind.kind == "Pod" && object["spec"].is_null() {
+        return Err(Failure::invalid(kind, &name, "spec.containers", "Required value"));
+    }
     let metadata = object["metadata"].as_object_mut().unwrap();
     for server_side in [
         "deletionTimestamp",

@@ -302,12 +302,9 @@ impl Worker {
         let grace = Duration::from_secs(
             pod["metadata"]["deletionGracePeriodSeconds"].as_u64().unwrap_or(30),
         );
-        let began = Instant::now();
-        let mut exit = timeout(Duration::ZERO, &mut *process).await;
-        while exit.is_err() && began.elapsed() < grace && self.hook_waits(pod, began.elapsed()) {
-            exit = timeout(Duration::from_secs(1), &mut *process).await;
-        }
-        let left = grace.saturating_sub(began.elapsed()).max(Duration::from_secs(2));
+        let hook = Duration::from_secs(self.hook_seconds(pod)).min(grace);
+        let left = grace.saturating_sub(hook).max(Duration::from_secs(2));
+        let exit = timeout(hook, &mut *process).await;
         if exit.is_err() {
             self.cluster.0.host.stop(&self.container);
             if timeout(left, &mut *process).await.is_err() {
@@ -320,13 +317,13 @@ impl Worker {
         self.remove();
     }
 
-    /// Whether the preStop hook still runs after this time. The script of replicas is imitated, and
+    /// How long the preStop hook runs. The script of replicas is imitated, and
     /// runs on the lab. It sees the labels from before the deletion, because the kubelet updates no
     /// volume of a terminating pod (Kubernetes, `SyncTerminatingPod`).
-    fn hook_waits(&self, pod: &Value, lasting: Duration) -> bool {
+    fn hook_seconds(&self, pod: &Value) -> u64 {
         let hook = &pod["spec"]["containers"][0]["lifecycle"]["preStop"];
         if !hook["exec"].is_object() {
-            return lasting.as_secs() < hook["sleep"]["seconds"].as_u64().unwrap_or_default();
+            return hook["sleep"]["seconds"].as_u64().unwrap_or_default();
         }
         let labels = &pod["metadata"]["labels"];
         let is_partner = |other: &Arc<Value>| {
@@ -334,10 +331,12 @@ impl Worker {
                 && other["metadata"]["uid"] != pod["metadata"]["uid"]
                 && other["spec"]["containers"][0]["name"] == "mssql"
         };
-        let role = labels["quorate.dev/role"].as_str().unwrap_or_default();
-        lasting.as_secs() < 20
-            && !["secondary", "configuration-only"].contains(&role)
-            && self.cluster.api().all("pods", &self.container.namespace).iter().any(is_partner)
+        let pods = self.cluster.api().all("pods", &self.container.namespace);
+        match (pods.iter().any(is_partner), labels["quorate.dev/role"] == "primary") {
+            (false, _) => 0,
+            (true, false) => 6,
+            (true, true) => 20,
+        }
     }
 
     /// Waits before a restart. Returns `true` if the pod is gone.
