@@ -722,7 +722,7 @@ spec:
                         type: array
                       terminationGracePeriodSeconds:
                         description: |-
-                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          Seconds that a replica's pod has to stop, of which up to 20 are for a switchover: at least
                           30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
                         format: int32
                         minimum: 30
@@ -909,8 +909,10 @@ spec:
                         type: object
                         x-kubernetes-validations:
                         - fieldPath: .size
-                          message: storage.log.size must be a quantity above 0, such as 10Gi
-                          rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                          message: >-
+                            storage.log.size must be at least 16Mi, for the log of a new database; write it
+                            like 10Gi
+                          rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('16Mi'))
                         - fieldPath: .maxSize
                           message: >-
                             storage.log.maxSize must be a quantity of at least storage.log.size, such as
@@ -942,8 +944,10 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .size
-                      message: storage.size must be a quantity above 0, such as 20Gi
-                      rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                      message: >-
+                        storage.size must be at least 128Mi, which the system databases need; write it
+                        like 20Gi
+                      rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('128Mi'))
                     - fieldPath: .maxSize
                       message: >-
                         storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
@@ -1778,7 +1782,7 @@ spec:
                         type: array
                       terminationGracePeriodSeconds:
                         description: |-
-                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          Seconds that a replica's pod has to stop, of which up to 20 are for a switchover: at least
                           30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
                         format: int32
                         minimum: 30
@@ -1965,8 +1969,10 @@ spec:
                         type: object
                         x-kubernetes-validations:
                         - fieldPath: .size
-                          message: storage.log.size must be a quantity above 0, such as 10Gi
-                          rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                          message: >-
+                            storage.log.size must be at least 16Mi, for the log of a new database; write it
+                            like 10Gi
+                          rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('16Mi'))
                         - fieldPath: .maxSize
                           message: >-
                             storage.log.maxSize must be a quantity of at least storage.log.size, such as
@@ -1998,8 +2004,10 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .size
-                      message: storage.size must be a quantity above 0, such as 20Gi
-                      rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                      message: >-
+                        storage.size must be at least 128Mi, which the system databases need; write it
+                        like 20Gi
+                      rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('128Mi'))
                     - fieldPath: .maxSize
                       message: >-
                         storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
@@ -3155,7 +3163,7 @@ spec:
                     type: array
                   terminationGracePeriodSeconds:
                     description: |-
-                      Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                      Seconds that a replica's pod has to stop, of which up to 20 are for a switchover: at least
                       30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
                     format: int32
                     minimum: 30
@@ -3987,8 +3995,10 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .size
-                      message: storage.log.size must be a quantity above 0, such as 10Gi
-                      rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                      message: >-
+                        storage.log.size must be at least 16Mi, for the log of a new database; write it
+                        like 10Gi
+                      rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('16Mi'))
                     - fieldPath: .maxSize
                       message: >-
                         storage.log.maxSize must be a quantity of at least storage.log.size, such as
@@ -4020,8 +4030,10 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .size
-                  message: storage.size must be a quantity above 0, such as 20Gi
-                  rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                  message: >-
+                    storage.size must be at least 128Mi, which the system databases need; write it
+                    like 20Gi
+                  rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('128Mi'))
                 - fieldPath: .maxSize
                   message: >-
                     storage.maxSize must be a quantity of at least storage.size, such as 200Gi;
@@ -4640,7 +4652,7 @@ spec:
                         type: array
                       terminationGracePeriodSeconds:
                         description: |-
-                          Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+                          Seconds that a replica's pod has to stop, of which up to 20 are for a switchover: at least
                           30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
                         format: int32
                         minimum: 30
@@ -4827,8 +4839,10 @@ spec:
                         type: object
                         x-kubernetes-validations:
                         - fieldPath: .size
-                          message: storage.log.size must be a quantity above 0, such as 10Gi
-                          rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                          message: >-
+                            storage.log.size must be at least 16Mi, for the log of a new database; write it
+                            like 10Gi
+                          rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('16Mi'))
                         - fieldPath: .maxSize
                           message: >-
                             storage.log.maxSize must be a quantity of at least storage.log.size, such as
@@ -4860,8 +4874,10 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .size
-                      message: storage.size must be a quantity above 0, such as 20Gi
-                      rule: isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))
+                      message: >-
+                        storage.size must be at least 128Mi, which the system databases need; write it
+                        like 20Gi
+                      rule: isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('128Mi'))
                     - fieldPath: .maxSize
                       message: >-
                         storage.maxSize must be a quantity of at least storage.size, such as 200Gi;

@@ -16,7 +16,7 @@ rules:
     verbs: [patch]
   - apiGroups: [quorate.dev]
     resources: [backups, failovers]
-    verbs: [list, watch]
+    verbs: [list, watch, delete]
   - apiGroups: [quorate.dev]
     resources: [availabilitygroups/status, backups/status, failovers/status, rollingupgrades/status]
     verbs: [patch]

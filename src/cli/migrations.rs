@@ -14,6 +14,10 @@ use std::{
 
 /// What a ConfigMap can hold.
 const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
+/// The most files and subfolders, and the most bytes, in a folder of migrations. Files that do not
+/// run count, too, because they are read.
+const MAX_FOLDER_ENTRIES: usize = 20_000;
+const MAX_FOLDER_BYTES: u64 = 64 << 20;
 /// Prisma gives each migration a folder, and every file this name.
 const PRISMA_FILE: &str = "migration.sql";
 
@@ -45,15 +49,23 @@ pub fn read(
     variables: &BTreeMap<String, String>,
 ) -> Result<Migrations, String> {
     let sources = sources(folder)?;
+    let keys = BTreeMap::from_iter(sources.iter().map(|it| (it.path.as_path(), &it.key)));
     let key = |name: &String| {
-        let source =
-            sources.iter().find(|it| it.path == folder.join(name) || it.path == Path::new(name));
-        source.map_or(name, |it| &it.key).clone()
+        let found = keys.get(folder.join(name).as_path()).or(keys.get(Path::new(name)));
+        found.map_or(name, |key| key).clone()
     };
     let mut files = BTreeMap::new();
     for MigrationFile { path, key, .. } in &sources {
         let bytes = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
         files.insert(key.clone(), bytes);
+    }
+    let scripts = files.iter().filter(|(key, _)| counts(key));
+    if scripts.map(|(_, bytes)| bytes.len()).sum::<usize>() > MAX_CONFIG_MAP_BYTES {
+        return Err(format!(
+            "the files in {} exceed the 1 MiB of a ConfigMap; include only the new migrations, or \
+             run your own Job (docs/guides/scripts.md)",
+            folder.display()
+        ));
     }
     let listed = match listed {
         [] => by_folders(&sources, &files).map_err(|faults| {
@@ -75,13 +87,6 @@ pub fn read(
         )
     })?;
     files.retain(|key, _| counts(key));
-    if files.values().map(Vec::len).sum::<usize>() > MAX_CONFIG_MAP_BYTES {
-        return Err(format!(
-            "the files in {} exceed the 1 MiB of a ConfigMap; include only the new migrations, or \
-             run your own Job (docs/guides/scripts.md)",
-            folder.display()
-        ));
-    }
     let mut config_map = ConfigMap::default();
     for (key, bytes) in files {
         if let Some(text) = str::from_utf8(&bytes).ok().filter(|text| is_plain(text)) {
@@ -121,9 +126,8 @@ fn by_folders(
     for source in scripts() {
         names.entry(source.folder.clone()).or_default().push(&source.name);
     }
-    let key = |(folder, name): (&Folder, &str)| {
-        Some(scripts().find(|it| it.folder == *folder && it.name == name)?.key.clone())
-    };
+    let keys = BTreeMap::from_iter(scripts().map(|it| ((&it.folder, it.name.as_str()), &it.key)));
+    let key = |place| keys.get(&place).copied().cloned();
     let running = folders::sequence_in(&names)?.into_iter().filter_map(key);
     Ok(if names.len() > 1 { running.collect() } else { vec![] })
 }
@@ -131,10 +135,13 @@ fn by_folders(
 /// The files with their keys. A name that several folders have gets its folders in front.
 fn sources(top: &Path) -> Result<Vec<MigrationFile>, String> {
     let mut sources: Vec<_> = files_in(top)?.into_iter().map(|path| source(top, path)).collect();
-    let names: Vec<_> = sources.iter().map(|it| it.name.to_ascii_lowercase()).collect();
+    let mut uses = BTreeMap::<_, usize>::new();
+    for source in &sources {
+        *uses.entry(source.name.to_ascii_lowercase()).or_default() += 1;
+    }
     if !folders::are_ignored(sources.iter().map(|it| it.name.as_str())) {
         for source in sources.iter_mut().filter(|it| counts(&it.name)) {
-            if names.iter().filter(|name| name.eq_ignore_ascii_case(&source.name)).count() > 1 {
+            if uses.get(&source.name.to_ascii_lowercase()) > Some(&1) {
                 source.key = as_key(
                     &[&source.folder[..], std::slice::from_ref(&source.name)].concat().join("_"),
                 );
@@ -168,19 +175,35 @@ fn source(top: &Path, path: PathBuf) -> MigrationFile {
     MigrationFile { path, folder, name: as_key(&name), key: as_key(&name) }
 }
 
-/// The files of a folder and of its subfolders, without hidden ones.
-fn files_in(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", folder.display());
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder).map_err(failed)? {
-        let path = entry.map_err(failed)?.path();
-        if name_of(&path).starts_with('.') {
-            continue;
-        }
-        if path.is_dir() {
-            files.extend(files_in(&path)?);
-        } else {
-            files.push(path);
+/// The files of a folder and of its subfolders, without hidden ones. None of them is read yet.
+fn files_in(top: &Path) -> Result<Vec<PathBuf>, String> {
+    let (mut folders, mut files) = (vec![top.to_owned()], Vec::new());
+    let (mut entries, mut bytes) = (0, 0);
+    while let Some(folder) = folders.pop() {
+        let failed = |error: std::io::Error| format!("{}: {error}", folder.display());
+        for entry in fs::read_dir(&folder).map_err(failed)? {
+            let path = entry.map_err(failed)?.path();
+            if name_of(&path).starts_with('.') {
+                continue;
+            }
+            let found = path.metadata().map_err(|error| format!("{}: {error}", path.display()))?;
+            entries += 1;
+            if found.is_dir() {
+                folders.push(path);
+            } else if found.is_file() {
+                bytes += found.len();
+                files.push(path);
+            } else {
+                return Err(format!("{} is not a regular file; remove it", path.display()));
+            }
+            if entries > MAX_FOLDER_ENTRIES || bytes > MAX_FOLDER_BYTES {
+                return Err(format!(
+                    "{} has more than {MAX_FOLDER_ENTRIES} files and folders, or more than {} MiB; \
+                     name only the folder with the migrations",
+                    top.display(),
+                    MAX_FOLDER_BYTES >> 20
+                ));
+            }
         }
     }
     files.sort();
@@ -215,6 +238,20 @@ mod tests {
         let checked = ParsedScript::read(keys, &read.listed, &BTreeMap::new()).unwrap();
         assert_eq!(Vec::from_iter(checked.files.into_iter().map(|it| it.name)), read.order);
         Ok((read.config_map, read.order))
+    }
+
+    #[test]
+    fn a_folder_beyond_the_limits_is_refused_unread() {
+        let folder = tempfile::tempdir().unwrap();
+        let refusal = || read(folder.path(), &[], &BTreeMap::new()).err().unwrap();
+        let dump = folder.path().join("dump.bak");
+        fs::File::create(&dump).unwrap().set_len(1 << 40).unwrap();
+        assert!(refusal().contains("more than 64 MiB"));
+        fs::remove_file(dump).unwrap();
+        for number in 0..=MAX_FOLDER_ENTRIES {
+            fs::write(folder.path().join(format!("{number}.sql")), "").unwrap();
+        }
+        assert!(refusal().contains("more than 20000 files"));
     }
 
     #[test]

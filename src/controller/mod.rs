@@ -5,6 +5,7 @@
 pub mod backup;
 mod connect;
 mod execute;
+mod finished_requests;
 mod group;
 mod managed;
 mod readers;
@@ -175,6 +176,7 @@ async fn lead(options: Options, mut permits: Permits) {
         return;
     }
     work.spawn(orphans::answer(shared.clone()));
+    work.spawn(finished_requests::delete_old(shared.clone()));
     loop {
         tokio::select! {
             biased;

@@ -30,6 +30,11 @@ static EVENTS: AtomicU64 = AtomicU64::new(0);
 const RECORDS: [&str; 4] = ["election", "hibernation", "upgrade", "record"];
 
 impl Kube {
+    /// Deletes a `Failover` or a `Backup`, unless another one has its name by now.
+    pub async fn delete_request(&self, request: &impl GroupRequest) -> Result<(), Error> {
+        self.of(request).delete(request.uid().as_deref(), kube::api::DeleteParams::default()).await
+    }
+
     /// Writes the election by compare-and-swap: it is refused if the object changed since it was
     /// read. Returns the new object.
     pub async fn record(

@@ -17,7 +17,9 @@ const WITHOUT_REQUEST: [&str; 3] = [
 
 /// Rights that no test on the cluster uses, but that stories do, each with the feature that needs
 /// it.
-const IN_STORIES: [(&str, &str); 8] = [
+const IN_STORIES: [(&str, &str); 10] = [
+    ("delete quorate.dev/backups", "requests that have finished a month ago"),
+    ("delete quorate.dev/failovers", "the same"),
     ("list events.k8s.io/events", "why a pod is missing that passes a dry run"),
     ("get /serviceaccounts", "the pull Secrets of a user's own Job"),
     ("create networking.k8s.io/networkpolicies", "`spec.services.allowFrom`"),

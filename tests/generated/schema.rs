@@ -191,11 +191,11 @@ fn memory_limits_and_quantities_are_checked() {
         )],
         "resources.limits.memory must be at least 2Gi",
     );
-    for size in ["", "0", "20GB", "-1Gi", "many"] {
-        refused(&[("/spec/storage/size", json!(size))], "storage.size must be a quantity above 0");
+    for size in ["", "0", "20", "20m", "20GB", "-1Gi", "many"] {
+        refused(&[("/spec/storage/size", json!(size))], "storage.size must be at least 128Mi");
         refused(
             &[("/spec/storage/log", json!({"size": size}))],
-            "storage.log.size must be a quantity above 0",
+            "storage.log.size must be at least 16Mi",
         );
     }
 }

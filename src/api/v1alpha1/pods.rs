@@ -81,8 +81,8 @@ pub enum ConfigurationOnlyEdition {
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation =
-    Rule::new("isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))")
-    .message("storage.size must be a quantity above 0, such as 20Gi")
+    Rule::new("isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('128Mi'))")
+    .message("storage.size must be at least 128Mi, which the system databases need; write it like 20Gi")
     .field_path(".size"))]
 #[x_kube(validation =
     Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || \
@@ -119,8 +119,8 @@ pub struct Storage {
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[x_kube(validation =
-    Rule::new("isQuantity(self.size) && quantity(self.size).isGreaterThan(quantity('0'))")
-    .message("storage.log.size must be a quantity above 0, such as 10Gi")
+    Rule::new("isQuantity(self.size) && !quantity(self.size).isLessThan(quantity('16Mi'))")
+    .message("storage.log.size must be at least 16Mi, for the log of a new database; write it like 10Gi")
     .field_path(".size"))]
 #[x_kube(validation =
     Rule::new("!has(self.maxSize) || isQuantity(self.maxSize) && (!isQuantity(self.size) || \
@@ -202,7 +202,7 @@ pub struct PodTemplate {
     /// Pod priority class. Default: the cluster's default.
     #[schemars(length(max = 253))]
     pub priority_class_name: Option<String>,
-    /// Seconds that a replica's pod has to stop, of which the first 20 are for a switchover: at least
+    /// Seconds that a replica's pod has to stop, of which up to 20 are for a switchover: at least
     /// 30. If SQL Server is killed after that, it needs a crash recovery. Default: 1800.
     #[schemars(range(min = 30))]
     pub termination_grace_period_seconds: Option<i32>,
