@@ -3,6 +3,7 @@
 mod failovers;
 mod floor;
 mod imports;
+mod journeys;
 mod placement;
 mod upgrades;
 pub(crate) mod writes;
@@ -31,6 +32,9 @@ pub(crate) struct Bench {
     /// Group counts in ascending order; each group has three replicas
     #[arg(long, value_delimiter = ',', default_values_t = [1, 10, 100, 1_000])]
     groups: Vec<u16>,
+    /// Numbers of databases and of logins in the journeys
+    #[arg(long, value_delimiter = ',', default_values_t = [10, 100], value_parser = clap::value_parser!(u8).range(2..=100))]
+    sizes: Vec<u8>,
     /// What causes the failovers
     #[arg(long, value_delimiter = ',', default_value = "kill,switchover,node,node-short-timeout")]
     events: Vec<failovers::Event>,
@@ -64,6 +68,8 @@ enum Part {
     Imports,
     /// The operator's resource use by group count, without a cluster
     Groups,
+    /// Simulated seconds and requests of everyday work, without a cluster
+    Journeys,
 }
 
 /// The lab is down afterwards.
@@ -91,6 +97,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
                 json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
             }
             Part::Imports => json!({"imports": imports::measure(layout, options, progress)?}),
+            Part::Journeys => json!({"journeys": journeys::measure(&options.sizes, progress)?}),
             Part::Groups => {
                 cluster::down(layout, false, progress)?;
                 progress.say("compiling a release build and measuring groups");

@@ -41,6 +41,7 @@ async fn ninety_logins_get_each_statement_once_and_their_secrets_one_read_in_a_r
     let stage = &Stage::ready(Setup::new(12_604).spec(|it| it["logins"] = logins(10))).await;
     stage.host.door().slow_down("CREATE USER", Duration::from_millis(500));
     let meter = Meter::new(stage, None);
+    let granted = stage.events("AccessGranted").len();
     let shows_progress = Cell::new(false);
     let add = async {
         stage.change(|spec| spec["logins"] = logins(100));
@@ -54,12 +55,12 @@ async fn ninety_logins_get_each_statement_once_and_their_secrets_one_read_in_a_r
     let added = meter.measure("Add 90 logins", add).await;
     changes(stage, |_| ()).await;
     stage.pass(seconds(60)).await;
-    let idle = meter.measure("Five idle minutes with 100 logins", stage.pass(seconds(300))).await;
+    let idle = meter.measure("Ten idle minutes with 100 logins", stage.pass(seconds(600))).await;
     let counts = [
-        stage.events("AccessGranted").len(),
+        stage.events("AccessGranted").len() - granted,
         added.acts_with("CREATE USER"),
         added.requests["Get secrets"],
-        idle.all_requests() / 5,
+        idle.all_requests() / 10,
     ];
     let is_within = counts.iter().zip([90, 90, 700, 230]).all(|(count, most)| *count <= most);
     stage.check(is_within, &format!("{counts:?}"));

@@ -2,7 +2,12 @@
 
 use crate::{
     stage::Stage,
-    world::{apiserver::link::Act, bucket::Bucket, budget, history::Line},
+    world::{
+        apiserver::{link::Act, request::Verb},
+        bucket::Bucket,
+        budget,
+        history::Line,
+    },
 };
 use std::{
     collections::BTreeMap,
@@ -10,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-/// The operator's requests to Kubernetes by verb and resource, without those for its Lease.
+/// The operator's requests to Kubernetes by verb and resource, without its watches and its Lease.
 type Requests = BTreeMap<String, usize>;
 
 pub struct Meter<'a> {
@@ -21,8 +26,6 @@ pub struct Meter<'a> {
 
 pub struct Cost {
     pub time: Duration,
-    /// The pauses that the operator has ended, each with its act, the longest first.
-    pub waits: Vec<(Duration, String)>,
     pub requests: Requests,
     /// The operator's batches that change an instance, and its writes to Kubernetes.
     pub acts: Vec<String>,
@@ -44,7 +47,7 @@ impl<'a> Meter<'a> {
         let counted = requests.clone();
         // The rule sees every request, and matches none.
         stage.link("operator").expect(1, Act::Hang, move |request| {
-            if !request.is_lease() {
+            if !request.is_lease() && request.verb != Verb::Watch {
                 let kind = format!("{:?} {}", request.verb, request.plural);
                 *counted.lock().unwrap().entry(kind).or_default() += 1;
             }
@@ -53,7 +56,8 @@ impl<'a> Meter<'a> {
         Self { stage, bucket, requests }
     }
 
-    /// Plays a journey, and prints its row of the table.
+    /// Plays a journey, and prints its row of the table. Below the row are its requests, and the
+    /// longest pauses before an act of the operator. Those include the work of the instances.
     pub async fn measure(&self, name: &str, journey: impl Future<Output = impl Sized>) -> Cost {
         let plane = &self.stage.plane;
         let of_store = || self.bucket.map_or(0, |bucket| bucket.requests(""));
@@ -69,22 +73,18 @@ impl<'a> Meter<'a> {
         waits.sort_by(|one, other| other.cmp(one));
         let cost = Cost {
             time: plane.clock.elapsed() - began,
-            waits,
             requests: self.requests.lock().unwrap().clone(),
             acts: lines.into_iter().filter(is_act).map(|line| line.what).collect(),
         };
-        let waiting: Duration = cost.waits.iter().map(|(pause, _)| *pause).sum();
         println!(
-            "| {name} | {:.1} | {:.1} | {:.1} | {} | {} | {} |",
+            "| {name} | {:.1} | {} | {} | {} |",
             cost.time.as_secs_f64(),
-            (cost.time - waiting).as_secs_f64(),
-            waiting.as_secs_f64(),
             cost.all_requests(),
             budget::spent() - statements,
             of_store() - store,
         );
         println!("    {:?}", cost.requests);
-        for (pause, act) in cost.waits.iter().take(6).filter(|(pause, _)| pause.as_millis() > 700) {
+        for (pause, act) in waits.iter().take(6).filter(|(pause, _)| pause.as_millis() > 700) {
             println!("    {pause:.1?} before {act:.150}");
         }
         cost

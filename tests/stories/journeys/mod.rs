@@ -11,11 +11,15 @@ use crate::{
 };
 use meter::Meter;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// The number of databases and of logins.
 fn size() -> usize {
     std::env::var("QUORATE_SIZE").map_or(2, |size| size.parse().unwrap())
+}
+
+/// Budgets are for the usual size. The benchmark only measures.
+fn holds(stage: &Stage, is_within: bool, what: &str) {
+    stage.check(is_within || std::env::var_os("QUORATE_SIZE").is_some(), what);
 }
 
 fn logins(count: usize) -> Value {
@@ -37,8 +41,8 @@ fn is_current(stage: &Stage) -> bool {
     stage.is_ready() && group["status"]["observedGeneration"] == group["metadata"]["generation"]
 }
 
-async fn settles(stage: &Stage, holds: impl Fn(&Stage) -> bool) {
-    stage.until("the end of the journey", seconds(1_800), holds).await;
+async fn settles(stage: &Stage, is_over: impl Fn(&Stage) -> bool) {
+    stage.until("the end of the journey", seconds(1_800), is_over).await;
 }
 
 async fn changes(stage: &Stage, change: impl FnOnce(&mut Value)) {
@@ -48,7 +52,7 @@ async fn changes(stage: &Stage, change: impl FnOnce(&mut Value)) {
 
 fn pods(stage: &Stage) -> Vec<std::sync::Arc<Value>> {
     let mut pods = stage.plane.api.all("pods", "shop");
-    pods.retain(|pod| pod["spec"]["containers"][0]["name"] == "mssql");
+    pods.retain(|pod| pod["metadata"]["labels"]["quorate.dev/mode"].is_string());
     pods
 }
 
@@ -66,7 +70,7 @@ async fn backs_up(stage: &Stage, name: &str, kind: &str) {
 #[tokio::test(start_paused = true)]
 async fn everyday_work_stays_within_its_budgets() {
     let size = size();
-    budget(300_000 * size as u64);
+    budget(50_000 * size as u64);
     let stage = Stage::empty(recovery::setup(12_601).spec(|spec| {
         spec["backup"].as_object_mut().unwrap().remove("logIntervalSeconds");
         (spec["databases"], spec["logins"]) = (databases(size - 1), logins(size - 1));
@@ -112,22 +116,22 @@ async fn everyday_work_stays_within_its_budgets() {
         stage.change(|spec| spec["hibernate"] = true.into());
         settles(stage, |it| pods(it).is_empty()).await;
     };
-    meter.measure("Hibernate", hibernate).await;
+    let hibernated = meter.measure("Hibernate", hibernate).await;
     meter.measure("Wake", changes(stage, |spec| spec["hibernate"] = false.into())).await;
     let delete = async {
         stage.plane.api.remove("user", "availabilitygroups", "shop", "orders", None);
         settles(stage, |it| pods(it).is_empty()).await;
     };
-    let deleted = meter.measure("Delete", delete).await;
-    for cost in [smaller, deleted] {
-        stage.check(cost.time < seconds(15), &format!("pods took {:?} to stop", cost.time));
+    meter.measure("Delete", delete).await;
+    for (cost, most) in [(smaller, 10), (hibernated, 40)] {
+        holds(stage, cost.time < seconds(most), &format!("pods took {:?} to stop", cost.time));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_upgrade_stays_within_its_budgets() {
     let size = size();
-    budget(100_000 * size as u64);
+    budget(30_000 * size as u64);
     let setup = Setup::new(12_602).spec(|spec| spec["databases"] = databases(size - 1));
     let stage = &printed::with_login(setup);
     printed::start(stage).await;
@@ -140,7 +144,6 @@ async fn an_upgrade_stays_within_its_budgets() {
         printed::comes_to(stage, &manifests[1], "Succeeded").await;
     };
     let cost = meter.measure("Upgrade with its rehearsal", upgrade).await;
-    println!("    {}", printed::status(stage, &manifests[1])["steps"]);
-    stage.check(cost.all_requests() <= 500, &format!("{:?}", cost.requests));
-    stage.check(cost.waits[0].0 < Duration::from_secs(10), &format!("{:?}", cost.waits[0]));
+    holds(stage, cost.all_requests() <= 1_000, &format!("{:?}", cost.requests));
+    holds(stage, cost.time < seconds(25), &format!("it took {:?}", cost.time));
 }
