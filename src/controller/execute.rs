@@ -26,7 +26,12 @@ use crate::{
     telemetry::{Health, metrics::Outcome},
 };
 use futures::future::{BoxFuture, join_all};
-use std::{fmt, future::pending, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    future::pending,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use tokio::{sync::Mutex, time::sleep};
 
 /// How long a reconcile waits for the steps that it has sent in lanes. A failure of the primary is
@@ -201,8 +206,9 @@ impl<E: Executor> Execution<'_, E> {
             Some(replica) => {
                 let batches = self.executor.batches(step).await;
                 let mut all = batches.iter().flat_map(|(_, batches)| batches);
-                let queues =
-                    position == StepPosition::Lane && all.any(|batch| batch.login == RunAs::Admin);
+                let queues = position == StepPosition::Lane
+                    && !step.is_urgent()
+                    && all.any(|batch| batch.login == RunAs::Admin);
                 let queue = queues.then(|| self.queue_of(replica));
                 RunningStep::send(step.clone(), replica, batches, self.permits, queue)
             }
@@ -314,6 +320,8 @@ pub struct RunningStep<S> {
     pub step: S,
     lane: Option<String>,
     queue: Option<Queue>,
+    /// Set once it has got its turn in that queue.
+    has_begun: Arc<OnceLock<()>>,
     task: Task<StepResult>,
 }
 
@@ -329,7 +337,10 @@ impl<S: Executable> RunningStep<S> {
     ) -> Self {
         let replica = replica.clone();
         let permits = permits.clone();
+        let has_begun = Arc::new(OnceLock::new());
+        let begins = has_begun.clone();
         let work = async move {
+            begins.get_or_init(|| ());
             let (instances, batches) = batches?;
             let mut rows = Answer::default();
             for batch in &batches {
@@ -352,11 +363,21 @@ impl<S: Executable> RunningStep<S> {
             Ok(rows)
         };
         let work = in_turn(queue.clone(), Box::pin(work));
-        Self { queue, ..Self::spawn(step, async { StepResult::Instance(work.await) }) }
+        Self { queue, has_begun, ..Self::spawn(step, async { StepResult::Instance(work.await) }) }
     }
 
     fn spawn(step: S, work: impl Future<Output = StepResult> + Send + 'static) -> Self {
-        Self { lane: step.lane().map(|(name, _)| name), step, queue: None, task: Task::spawn(work) }
+        Self {
+            lane: step.lane().map(|(name, _)| name),
+            step,
+            queue: None,
+            has_begun: Arc::default(),
+            task: Task::spawn(work),
+        }
+    }
+
+    pub fn is_queued(&self) -> bool {
+        self.queue.is_some() && self.has_begun.get().is_none()
     }
 
     /// Waits at most `timeout` for the answer. If the step still runs, it is returned as the error.

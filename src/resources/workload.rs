@@ -21,7 +21,7 @@ pub(super) const USER_ID: i64 = 10_001;
 const PRE_STOP_DELAY_SECONDS: i64 = 20;
 /// The same for any other replica. In this time Quorate suspends its copies, so that commits do not
 /// wait for it until the session times out.
-const SECONDARY_PRE_STOP_DELAY_SECONDS: i64 = 6;
+const SECONDARY_PRE_STOP_DELAY_SECONDS: i64 = 10;
 /// The volume in which a pod finds its role label, and its folder.
 const ROLE_VOLUME: &str = "quorate-role";
 const ROLE_FOLDER: &str = "/var/opt/quorate";

@@ -93,6 +93,10 @@ impl Executable for Step {
         !self.is_of_elections() && self.lane().is_some_and(|(_, needs)| needs == Needs::Nothing)
     }
 
+    fn is_urgent(&self) -> bool {
+        matches!(self, Self::Suspend { .. } | Self::EndSessions { .. })
+    }
+
     fn is_seldom(&self) -> bool {
         matches!(
             self,
@@ -148,7 +152,7 @@ pub async fn execute(
 ) -> Result<Executed, Undecided> {
     let Observed { mut observation, object, instances, snapshot } = observed;
     publish_own_state(shared, &observation, &instances, &snapshot, state).await;
-    let watch = PrimaryWatch::new(&object, &instances, &state.probes);
+    let watch = PrimaryWatch::new(shared, &object, &instances, &state.probes);
     let mut writes = KubeWriter::new(shared, object, snapshot);
     let mut actor = Actor {
         shared,
@@ -227,6 +231,7 @@ impl Actor<'_> {
         let shared = self.shared;
         let State { failures, in_flight, .. } = &mut *self.state;
         in_flight.expire();
+        in_flight.withdraw_queued(self.observation.group.generation);
         in_flight.planned(plan);
         in_flight.repeats.retain(|repeated| plan.steps().any(|step| step == repeated));
         let running = in_flight.running.iter().map(|running| &running.step);
@@ -290,7 +295,7 @@ impl Actor<'_> {
 
     async fn finish_applying(&mut self, watch: &PrimaryWatch) {
         let State { applied, failures, credentials, .. } = &mut *self.state;
-        let urgent = watch.until_lost(self.instances);
+        let urgent = watch.until_lost(self.shared, self.instances);
         if let Some(error) = applied.finish(self.observation, urgent).await {
             failures.applied(error);
             if applied.refusal.is_none() {

@@ -69,6 +69,8 @@ pub struct InFlight {
     /// Recently executed plan steps that must not be repeated yet, each with the time it returned.
     accepted: Vec<(Step, Instant)>,
     pub repeats: Repeats<Step>,
+    /// The generation of the spec from which the last plan was made.
+    generation: i64,
     /// When a statement of an election last succeeded.
     pub last_election_step: Option<Instant>,
     /// The epoch and the outcome, as far as known, of the last FAILOVER statement.
@@ -97,6 +99,14 @@ impl InFlight {
     /// Forgets the executed plan steps whose pause has passed, which allows them to be repeated.
     pub fn expire(&mut self) {
         self.accepted.retain(|(step, at)| at.elapsed() < pause_after(step));
+    }
+
+    /// Drops the steps that still wait for their turn once the spec has changed. It may have been
+    /// reverted or paused, and the next plan has those that are still wanted.
+    pub fn withdraw_queued(&mut self, generation: i64) {
+        if std::mem::replace(&mut self.generation, generation) != generation {
+            self.running.retain(|running| !running.is_queued());
+        }
     }
 
     /// The replicas on which a statement that changes a login, job or other server object is still

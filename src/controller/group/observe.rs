@@ -66,9 +66,9 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
         (instances, snapshot) = connect(shared, &object, state).await?;
         probe(&object, &instances, &snapshot, state).await;
     }
-    // Only an election goes on without the Secrets.
+    // Only urgent work goes on without the Secrets.
     if state.credentials.is_reading()
-        && !PrimaryWatch::new(&object, &instances, &state.probes).is_lost()
+        && !PrimaryWatch::new(shared, &object, &instances, &state.probes).is_lost()
     {
         return Err(Undecided::Retry(MIN_RECONCILE_DELAY));
     }
@@ -81,6 +81,10 @@ pub async fn observe(shared: &Shared, key: &Key, state: &mut State) -> Result<Ob
     if observed.snapshot.read_write.is_none() && versions::withholds_services(observation) {
         observed.snapshot.is_handed_over = true;
         observation.routed = observed.snapshot.routed();
+    }
+    // A renamed Secret may still have the only copy of a generated password.
+    if state.credentials.is_reading() {
+        observation.upkeep.unused_secrets.clear();
     }
     add_history(observation, state);
     let wants_restart = rollout::wants_restart(observation, state.requeue.reason());
@@ -174,8 +178,8 @@ async fn connect(
     if state.credentials.is_reading() {
         let snapshot = Snapshot::new(&shared.stores, &group);
         let instances = state.credentials.instances(shared, &group, &snapshot);
-        let watch = PrimaryWatch::new(object, &instances, &state.probes);
-        if state.credentials.finish_read(shared, watch.until_lost(&instances)).await {
+        let watch = PrimaryWatch::new(shared, object, &instances, &state.probes);
+        if state.credentials.finish_read(shared, watch.until_lost(shared, &instances)).await {
             state.applied.expire();
         }
     }

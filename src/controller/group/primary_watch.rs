@@ -4,9 +4,12 @@
 use super::status::stored;
 use crate::{
     api::AvailabilityGroup,
-    controller::connect::{
-        instances::{Instances, query},
-        probes::{PROBE_WAIT_TIMEOUT, Probes},
+    controller::{
+        connect::{
+            instances::{Instances, query},
+            probes::{PROBE_WAIT_TIMEOUT, Probes},
+        },
+        shared::Shared,
     },
     model::ReplicaName,
     sql::probe,
@@ -21,18 +24,28 @@ pub enum PrimaryWatch {
     /// The group is new or hibernates, or the operator cannot log in. Nobody waits for an election.
     NoClients,
     Serves(ReplicaName),
+    /// The primary does not serve, or a replica is about to stop.
     Lost,
 }
 
 impl PrimaryWatch {
-    pub fn new(object: &AvailabilityGroup, instances: &Instances, probes: &Probes) -> Self {
+    pub fn new(
+        shared: &Shared,
+        object: &AvailabilityGroup,
+        instances: &Instances,
+        probes: &Probes,
+    ) -> Self {
         let hibernates = object.status.as_ref().is_some_and(|status| status.hibernation.is_some());
         match stored::record_of(object) {
             None => Self::NoClients,
             Some(record) if record.bootstrapping || hibernates || instances.access.is_err() => {
                 Self::NoClients
             }
-            Some(record) if record.is_settled() && probes.serves(Some(&record)) => {
+            Some(record)
+                if record.is_settled()
+                    && probes.serves(Some(&record))
+                    && !is_stopping(shared, instances) =>
+            {
                 Self::Serves(record.primary().clone())
             }
             Some(_) => Self::Lost,
@@ -44,7 +57,7 @@ impl PrimaryWatch {
     }
 
     /// Returns as soon as the group may need an election.
-    pub async fn until_lost(&self, instances: &Instances) {
+    pub async fn until_lost(&self, shared: &Shared, instances: &Instances) {
         let primary = match self {
             Self::NoClients => return pending().await,
             Self::Lost => return,
@@ -54,8 +67,16 @@ impl PrimaryWatch {
         let batch = query(probe::watch_batch(&instances.group.name));
         while let Ok(Ok(answer)) = timeout(PROBE_WAIT_TIMEOUT, instances.run(primary, &batch)).await
             && answer.iter().any(|rows| !rows.is_empty())
+            && !is_stopping(shared, instances)
         {
             sleep(PRIMARY_POLL_INTERVAL).await;
         }
     }
+}
+
+/// A pod that is deleted leaves only seconds for a switchover, or to suspend its copies.
+fn is_stopping(shared: &Shared, instances: &Instances) -> bool {
+    let group = &instances.group;
+    let pod = |name: &ReplicaName| shared.stores.pods.get(&group.namespace, name.as_str());
+    group.replicas.keys().filter_map(pod).any(|pod| pod.facts.deleting)
 }

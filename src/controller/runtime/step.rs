@@ -31,6 +31,11 @@ pub trait Executable: PlanStep + Clone + PartialEq + Send + Sync {
         false
     }
 
+    /// Whether it is sent ahead of the steps that queue for its instance.
+    fn is_urgent(&self) -> bool {
+        false
+    }
+
     /// Whether a plan contains the step only for a moment, and then again after minutes.
     fn is_seldom(&self) -> bool {
         false

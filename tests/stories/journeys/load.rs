@@ -66,3 +66,37 @@ async fn ninety_logins_get_each_statement_once_and_their_secrets_one_read_in_a_r
     stage.check(is_within, &format!("{counts:?}"));
     stage.check(shows_progress.get(), "the status shows the progress");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_withdraws_the_statements_that_still_wait() {
+    let stage = &Stage::ready(Setup::new(12_606)).await;
+    stage.host.door().slow_down("CREATE USER", Duration::from_millis(900));
+    let meter = Meter::new(stage, None);
+    stage.change(|spec| spec["logins"] = logins(30));
+    stage.until("the first user", seconds(30), |it| it.host.door().has_slowed()).await;
+    stage.change(|spec| spec["paused"] = true.into());
+    stage.pass(seconds(4)).await;
+    let paused = meter.measure("Paused", stage.pass(seconds(20))).await;
+    stage.check(paused.acts_with("CREATE USER") == 0, "users are created in a paused group");
+    changes(stage, |spec| spec["paused"] = false.into()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_secret_that_is_renamed_without_a_primary_keeps_its_generated_password() {
+    let setup = Setup::new(12_607).spec(|spec| {
+        spec["logins"] = logins(1);
+        spec["failover"]["mode"] = "Manual".into();
+    });
+    let stage = &Stage::ready(setup).await;
+    let password = |name| {
+        stage.plane.api.find("secrets", "shop", name).unwrap_or_default()["data"]["password"]
+            .clone()
+    };
+    let before = password("app0-db");
+    stage.freeze("orders-0");
+    stage.pass(seconds(40)).await;
+    stage.link("operator").set_latency(Duration::from_millis(300), Duration::from_millis(300));
+    stage.change(|spec| spec["logins"][0]["connectionSecret"] = "renamed".into());
+    stage.until("the new Secret", seconds(60), |_| password("renamed").is_string()).await;
+    stage.check(password("renamed") == before, "the password has changed");
+}

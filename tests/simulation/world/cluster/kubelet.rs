@@ -334,7 +334,7 @@ impl Worker {
         let pods = self.cluster.api().all("pods", &self.container.namespace);
         match (pods.iter().any(is_partner), labels["quorate.dev/role"] == "primary") {
             (false, _) => 0,
-            (true, false) => 6,
+            (true, false) => 10,
             (true, true) => 20,
         }
     }
