@@ -77,21 +77,27 @@ impl Reader for ConnectionSecrets {
             observation.upkeep.unused_secrets.clone_from(&unused);
         }
 
-        let services = desired::traffic_name(observation).unwrap_or(&group.name).clone();
+        // A restore waits for its logins, and they wait for their generated passwords.
+        let is_restored = versions::is_restored_for_users(observation);
+        let traffic_name =
+            desired::traffic_name(observation).or(group.database_name().filter(|_| is_restored));
+        let services = traffic_name.unwrap_or(&group.name).clone();
         let authorities = access.trust.authorities(&snapshot.pods);
         let stored = observation.primary().and_then(|facts| facts.stored.passwords.as_deref());
         let accepted: BTreeSet<_> =
             up_to_date(&access.version, stored).into_iter().filter_map(login_of).collect();
         let is_restoring_stage =
             group.stage_of.is_some() && observation.running_cutover().is_some();
-        let has_users =
-            has_users(object) && !versions::withholds_services(observation) && !is_restoring_stage;
+        let has_users = is_restored
+            || has_users(object)
+                && !versions::withholds_services(observation)
+                && !is_restoring_stage;
         let is_stage = desired::awaits_upgrade(observation)
             || object.status.as_ref().is_some_and(|status| status.role == Some(GroupRole::Stage));
         // A restore has yet to show whether this group gets the Services of the database's name. An
         // application that started now would keep the host of the group's own.
         let lacks_host = group.database_name().is_some()
-            && desired::traffic_name(observation).is_none()
+            && traffic_name.is_none()
             && !is_stage
             && matches!(role::of(observation), GroupRole::Production | GroupRole::Follower);
         let secrets = &instances.login_secrets;

@@ -55,7 +55,15 @@ pub fn has_users(observation: &Observation) -> bool {
         && !awaits_stored_role(observation)
 }
 
-/// The same, unless an upgrade decides that, and moves the Services itself.
+/// Whether the group gets these clients as soon as its restore has created the logins.
+pub fn is_restored_for_users(observation: &Observation) -> bool {
+    role::of(observation) == GroupRole::Production
+        && role::is_beginning(observation)
+        && observation.running_cutover().is_some_and(|cutover| cutover.has_objects)
+        && !withholds_services(observation)
+}
+
+/// Like [`has_users`], unless an upgrade decides that, and moves the Services itself.
 pub fn keeps_name(observation: &Observation) -> bool {
     has_users(observation) && (observation.upgrade.is_none() || observation.upgrade_gone)
 }
