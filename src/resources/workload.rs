@@ -418,14 +418,10 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
     merged(container, pod_fields(settings, &["envFrom"]))
 }
 
-/// The script that delays SIGTERM until Quorate has acted. Nobody depends on an instance to which no
-/// other replica is connected. That is checked only once, because a switchover ends the connections
-/// and still needs the instance. In `/proc/net/tcp`, ports are hexadecimal and 01 means established
-/// (Linux, `proc_net_tcp.rst`).
+/// The script that delays SIGTERM until Quorate has acted.
 fn pre_stop_script() -> String {
     format!(
-        "cat /proc/net/tcp* | grep -qE ':{ENDPOINT_PORT:04X} ([0-9A-F:]+ )?01 ' || exit 0; \
-         if grep -q primary {ROLE_FOLDER}/role; then sleep {PRE_STOP_DELAY_SECONDS}; \
+        "if grep -q primary {ROLE_FOLDER}/role; then sleep {PRE_STOP_DELAY_SECONDS}; \
          else sleep {SECONDARY_PRE_STOP_DELAY_SECONDS}; fi"
     )
 }

@@ -302,7 +302,7 @@ impl Worker {
         let grace = Duration::from_secs(
             pod["metadata"]["deletionGracePeriodSeconds"].as_u64().unwrap_or(30),
         );
-        let hook = Duration::from_secs(self.hook_seconds(pod)).min(grace);
+        let hook = Duration::from_secs(Self::hook_seconds(pod)).min(grace);
         let left = grace.saturating_sub(hook).max(Duration::from_secs(2));
         let exit = timeout(hook, &mut *process).await;
         if exit.is_err() {
@@ -320,23 +320,12 @@ impl Worker {
     /// How long the preStop hook runs. The script of replicas is imitated, and
     /// runs on the lab. It sees the labels from before the deletion, because the kubelet updates no
     /// volume of a terminating pod (Kubernetes, `SyncTerminatingPod`).
-    fn hook_seconds(&self, pod: &Value) -> u64 {
+    fn hook_seconds(pod: &Value) -> u64 {
         let hook = &pod["spec"]["containers"][0]["lifecycle"]["preStop"];
         if !hook["exec"].is_object() {
             return hook["sleep"]["seconds"].as_u64().unwrap_or_default();
         }
-        let labels = &pod["metadata"]["labels"];
-        let is_partner = |other: &Arc<Value>| {
-            other["metadata"]["labels"]["quorate.dev/group"] == labels["quorate.dev/group"]
-                && other["metadata"]["uid"] != pod["metadata"]["uid"]
-                && other["spec"]["containers"][0]["name"] == "mssql"
-        };
-        let pods = self.cluster.api().all("pods", &self.container.namespace);
-        match (pods.iter().any(is_partner), labels["quorate.dev/role"] == "primary") {
-            (false, _) => 0,
-            (true, false) => 10,
-            (true, true) => 20,
-        }
+        if pod["metadata"]["labels"]["quorate.dev/role"] == "primary" { 20 } else { 10 }
     }
 
     /// Waits before a restart. Returns `true` if the pod is gone.
