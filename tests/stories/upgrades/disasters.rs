@@ -234,7 +234,11 @@ async fn an_old_version_that_nothing_kept_from_opening_does_not_retire_the_new_o
     budget(200_000);
     let (stage, bucket, [group, _]) = upgraded(10_987).await;
     lose_namespace(&stage, &bucket).await;
-    stage.change(|spec| drop(spec.as_object_mut().unwrap().remove("restoreFrom")));
+    // Under another path it finds no backups, and so no note that users have left.
+    stage.change(|spec| {
+        spec.as_object_mut().unwrap().remove("restoreFrom");
+        spec["backup"]["store"]["path"] = "elsewhere".into();
+    });
     stage.becomes_ready().await;
     stage.plane.api.kubectl_apply(&group).unwrap();
     let says = |it: &Stage| it.message("Ready").contains("orders-v2 is a later version with data");
