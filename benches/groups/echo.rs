@@ -156,7 +156,8 @@ impl SqlSession for Echo {
         _: Vec<Parameter>,
         out: &'a mut (dyn FnMut(Output) + Send),
     ) {
-        if !WRITING_VERBS.iter().any(|verb| sql.contains(verb)) && !sql.starts_with(DIAGNOSTICS) {
+        let writes = !sql.starts_with("SELECT") && WRITING_VERBS.iter().any(|it| sql.contains(it));
+        if !writes && !sql.starts_with(DIAGNOSTICS) {
             let answer = self.model.answer(sql.replace(&self.group, &self.model.group)).await;
             return answer.into_iter().for_each(|output| out(self.as_own(output)));
         }

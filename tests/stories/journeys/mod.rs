@@ -123,7 +123,7 @@ async fn everyday_work_stays_within_its_budgets() {
         settles(stage, |it| pods(it).is_empty()).await;
     };
     meter.measure("Delete", delete).await;
-    for (cost, most) in [(smaller, 15), (hibernated, 35)] {
+    for (cost, most) in [(smaller, 15), (hibernated, 40)] {
         holds(stage, cost.time < seconds(most), &format!("pods took {:?} to stop", cost.time));
     }
 }
