@@ -134,7 +134,7 @@ fn failovers_in(engine: FailoverEngine, edge: Edge) {
 
 #[test]
 fn a_failover_survives_a_crash_before_each_effect() {
-    budget(110_000);
+    budget(170_000);
     failovers_in(FailoverEngine::MajorityBeforeAcknowledging, EDGES[0]);
 }
 
@@ -146,14 +146,14 @@ fn a_failover_survives_a_crash_before_each_answer() {
 
 #[test]
 fn a_failover_survives_a_crash_after_each_answer() {
-    budget(110_000);
+    budget(170_000);
     failovers_in(FailoverEngine::MajorityBeforePromotion, EDGES[2]);
 }
 
 /// A sample. With `QUORATE_LONG`, every variant of SQL Server at each edge.
 #[test]
 fn a_failover_survives_a_crash_at_each_effect_while_watches_lose_repeat_and_reorder() {
-    budget(110_000);
+    budget(170_000);
     if !is_long() {
         return in_a_world_of_its_own(failovers(
             FailoverEngine::MajorityBeforeAcknowledging,

@@ -302,6 +302,7 @@ async fn a_database_that_had_not_arrived_is_missing_after_a_forced_change_and_do
 
 #[tokio::test(start_paused = true)]
 async fn a_follower_keeps_the_last_copy_of_a_database_until_a_person_lets_it_go() {
+    crate::stage::budget(90_000);
     let regions = Regions::linked(Setup::new(1_347), "Asynchronous").await;
     let (Regions { east, west, .. }, writers) = (&regions, regions.writers());
     regions.takes_writes(east).await;
@@ -309,7 +310,10 @@ async fn a_follower_keeps_the_last_copy_of_a_database_until_a_person_lets_it_go(
     let twin = east.spec()["twin"].clone();
     east.change(|spec| drop(spec.as_object_mut().unwrap().remove("twin")));
     regions.until("the east is alone", 60, || east.group()["status"]["twin"].is_null()).await;
-    east.change(|spec| spec["databases"] = json!([{ "name": "billing" }]));
+    east.change(|spec| {
+        spec["databases"] = json!([{ "name": "billing" }]);
+        spec["unlistedDatabases"] = "Ignore".into();
+    });
     east.pass(seconds(10)).await;
     let person = east.connection("person-orders-east", &direct(&east.primary())).in_master();
     person.run("ALTER AVAILABILITY GROUP [orders-east] REMOVE DATABASE [orders];").await.unwrap();

@@ -185,8 +185,8 @@ const MUTANTS: &[Mutant] = &[
     Mutant {
         without: "the controller applying objects that somebody has changed",
         file: "src/controller/group/act.rs",
-        from: "if has_drifted || applied",
-        to: "if has_drifted && !REMOVED || applied",
+        from: "if has_drifted {",
+        to: "if has_drifted && !REMOVED {",
         story: "who_may_connect_is_written_put_back_and_taken_away_with_the_field",
     },
     Mutant {
