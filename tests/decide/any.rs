@@ -83,6 +83,7 @@ fn observation(tape: &mut Tape) -> Observation {
             FailoverAnswer::Unknown,
             FailoverAnswer::Accepted,
             FailoverAnswer::Refused(41_142),
+            FailoverAnswer::Refused(41_106),
             FailoverAnswer::Refused(50_003),
         ])
         .map(|answer| FailoverMemo {
@@ -526,6 +527,33 @@ fn is_evident(
         return Err(format!("{candidate} was never seen following"));
     }
     Ok(())
+}
+
+/// The candidate answers with a lower number than the elected one, as after a revert of its volume.
+#[test]
+fn a_refused_failover_is_repeated_only_with_the_elected_number() {
+    for (healthy, error) in HEALTHY.iter().flat_map(|it| [(it, 41_142), (it, 41_106)]) {
+        let mut observation = healthy.clone();
+        let record = observation.record.as_mut().unwrap();
+        let (candidate, last) = (record.primary().clone(), record.last().clone());
+        let (number, old_primary) = (Some(SequenceNumber::new(9, 0)), OldPrimary::AtRest);
+        record.phase = Phase::Elected { candidate, number, last, old_primary };
+        record.epoch += 1;
+        observation.failover = Some(FailoverMemo {
+            epoch: record.epoch,
+            answer: FailoverAnswer::Refused(error),
+            over: false,
+            was_forced: false,
+            sent_after: Duration::ZERO,
+        });
+        for replica in observation.replicas.values_mut() {
+            let Probe::Answered(facts) = &mut replica.probe else { continue };
+            facts.setup.endpoint_started = Some(false);
+            let group = facts.group.as_mut().unwrap();
+            (group.role, group.connected) = (Role::Resolving, false);
+        }
+        keeps_the_rules(&observation, &decide::decide(&observation)).unwrap();
+    }
 }
 
 proptest! {

@@ -77,7 +77,9 @@ pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<Sequence
         && view.record.cause.forced.is_none()
         && gate::highest(view.record, &all_answers(view)).is_some_and(|highest| highest > number);
     match memo.map(|memo| memo.answer) {
-        Some(FailoverAnswer::Refused(error)) => refused(view, candidate, facts, group, error),
+        Some(FailoverAnswer::Refused(error)) => {
+            refused(view, candidate, number, facts, group, error)
+        }
         None if is_overtaken => given_up(
             view,
             &format!("{candidate} was elected, but another voter has a higher number"),
@@ -149,10 +151,12 @@ fn follow_early(view: &View<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// Decides after SQL Server refused FAILOVER on the candidate.
+/// Decides after SQL Server refused FAILOVER on the candidate. Another FAILOVER checks the `number`
+/// that was elected, so that a candidate whose copy has become older since is not promoted.
 fn refused(
     view: &View<'_>,
     candidate: &ReplicaName,
+    number: SequenceNumber,
     facts: &Facts,
     group: &GroupFacts,
     error: i32,
@@ -163,7 +167,7 @@ fn refused(
     }
     if !NOT_READY.contains(&error) && may_start_endpoint(view, facts) {
         let what = format!("refused FAILOVER (error {error})");
-        return start_endpoint_first(view, candidate, group.number, &what);
+        return start_endpoint_first(view, candidate, number, &what);
     }
     // Format 1 takes every voter OFFLINE in an election, and does not note it.
     let has_old_pod = view.replica(candidate).is_some_and(|replica| replica.pod.has_format_1);
@@ -180,7 +184,7 @@ fn refused(
         return given_up(view, &why).wave(Step::restart(candidate, message));
     }
     if is_going_back(view, candidate) {
-        return go_back(view, candidate, group.number, &why);
+        return go_back(view, candidate, number, &why);
     }
     // The forced form is the documented one for a group without another replica (SQL Server docs,
     // "Configure custom logic"), and no other copy has a commit that it could lose.
@@ -189,7 +193,7 @@ fn refused(
         let forced = Step::Failover {
             replica: candidate.clone(),
             epoch: view.record.epoch,
-            number: group.number,
+            number,
             force: true,
             start_endpoint_without: None,
         };
