@@ -19,7 +19,7 @@ pub(super) const USER_ID: i64 = 10_001;
 /// Seconds between the deletion of a pod and SIGTERM. In this time the primary role moves
 /// to another replica, which takes a real SQL Server 3 to 6 seconds.
 const PRE_STOP_DELAY_SECONDS: i64 = 20;
-/// The same for any other replica. In this time Quorate suspends its copies, so that commits do not
+/// The same for a replica in another role. In this time Quorate suspends its copies, so that commits do not
 /// wait for it until the session times out.
 const SECONDARY_PRE_STOP_DELAY_SECONDS: i64 = 10;
 /// The volume in which a pod finds its role label, and its folder.
@@ -418,11 +418,12 @@ pub(super) fn server(group: &Group, mode: Mode, settings: &PodSettings) -> Value
     merged(container, pod_fields(settings, &["envFrom"]))
 }
 
-/// The script that delays SIGTERM until Quorate has acted.
+/// The script that delays SIGTERM until Quorate has acted. A pod without a known role may be the
+/// primary.
 fn pre_stop_script() -> String {
     format!(
-        "if grep -q primary {ROLE_FOLDER}/role; then sleep {PRE_STOP_DELAY_SECONDS}; \
-         else sleep {SECONDARY_PRE_STOP_DELAY_SECONDS}; fi"
+        "if grep -q -e secondary -e configuration-only -e resolving {ROLE_FOLDER}/role; \
+         then sleep {SECONDARY_PRE_STOP_DELAY_SECONDS}; else sleep {PRE_STOP_DELAY_SECONDS}; fi"
     )
 }
 

@@ -38,7 +38,7 @@ const VARIABLES: [(&str, &str); 16] = [
     ("SA_PASSWORD", "use spec.adminSecret"),
 ];
 /// No mount may be at, above or below one of these.
-const PATHS: [&str; 8] = [
+const PATHS: [&str; 9] = [
     "/opt/mssql/bin",
     "/var/opt/mssql-log",
     "/var/opt/mssql-tls",
@@ -47,6 +47,7 @@ const PATHS: [&str; 8] = [
     "/var/opt/mssql/mssql.conf",
     "/var/opt/mssql/secrets/machine-key",
     "/var/opt/mssql/security/ca-certificates",
+    "/var/opt/quorate",
 ];
 
 /// The fields as Kubernetes takes them. `at` is their place in the spec.
@@ -260,6 +261,7 @@ mod tests {
             (mount("/var/opt/mssql/secrets/mssql.keytab"), None),
             (mount("/var/opt//mssql/"), Some("volumeMounts[0].mountPath")),
             (mount("/var/opt/mssql/data/x"), Some("volumeMounts[0].mountPath")),
+            (mount("/var/opt/quorate"), Some("volumeMounts[0].mountPath")),
             (mount("/tmp/../var"), Some("volumeMounts[0].mountPath")),
             (variable("TZ", "Europe/Berlin"), None),
             (variable("TZ", "UTC"), None),

@@ -325,7 +325,10 @@ impl Worker {
         if !hook["exec"].is_object() {
             return hook["sleep"]["seconds"].as_u64().unwrap_or_default();
         }
-        if pod["metadata"]["labels"]["quorate.dev/role"] == "primary" { 20 } else { 10 }
+        match pod["metadata"]["labels"]["quorate.dev/role"].as_str() {
+            Some("secondary" | "configuration-only" | "resolving") => 10,
+            _ => 20,
+        }
     }
 
     /// Waits before a restart. Returns `true` if the pod is gone.
