@@ -307,8 +307,12 @@ impl<'a> DatabaseLoops<'a> {
         }
         let _permit = self.shared.logs.acquire().await;
         // The next attempt meets the error again, and the data backups may have to cure it first.
-        let Ok((receipt, header)) = self.back_up(observed, database, BackupKind::Log).await else {
-            return Ok(false);
+        let (receipt, header) = match self.back_up(observed, database, BackupKind::Log).await {
+            Ok(taken) => taken,
+            Err(error) => {
+                self.folder.pod.log(format!("the first log backup is put off: {error}"));
+                return Ok(false);
+            }
         };
         self.folder.write_manifest(&receipt, Some(&header)).await?;
         self.known.lock().round = Some(observed.round);

@@ -1,6 +1,6 @@
 //! Why the store did not do something, in words that stay the same from one request to the next.
 
-use super::sas::without_signatures;
+use super::{MAX_LISTED_OBJECTS, sas::without_signatures};
 use crate::model::{backup::BackupFault, format::TooNew};
 
 /// S3 API reference, GetObject; Azure Storage REST API, "Blob Storage error codes".
@@ -24,6 +24,8 @@ pub enum Error {
     TooNew(#[from] TooNew),
     #[error("has a lease on a file that is to be deleted")]
     Leased,
+    #[error("has more than {MAX_LISTED_OBJECTS} objects in folder {0}")]
+    TooManyObjects(String),
 }
 
 impl Error {
@@ -33,7 +35,7 @@ impl Error {
             Self::NotTrusted(_) => BackupFault::StoreNotTrusted,
             Self::Refused(_) | Self::Archived(_) | Self::Leased => BackupFault::StoreRefused,
             Self::Full(_) => BackupFault::StoreFull,
-            Self::TooNew(_) => BackupFault::Unsupported,
+            Self::TooNew(_) | Self::TooManyObjects(_) => BackupFault::Unsupported,
             Self::Gone => BackupFault::BackupMissing,
         }
     }

@@ -30,6 +30,10 @@ use object_store::{
 };
 use std::sync::Arc;
 
+/// A restore from so many objects still fits into the memory of its Job. Log backups every five
+/// minutes reach this number after more than two years.
+const MAX_LISTED_OBJECTS: usize = 500_000;
+
 enum StoreClient {
     S3(AmazonS3),
     Azure(BlobContainer),
@@ -126,8 +130,7 @@ impl Bucket {
         after: Option<&str>,
         most: usize,
     ) -> Result<Vec<StoredObject>, Error> {
-        let mut wanted = |it: &StoredObject| Ok(is_own(it)? && Some(it.name.as_str()) > after);
-        self.pages(folder, Extent::Below(after, most), &mut wanted).await
+        self.pages(folder, Extent::Below(after, most), &mut is_own).await
     }
 
     /// The names of the folders in a folder. Fails if that folder is too new.
@@ -145,11 +148,7 @@ impl Bucket {
         after: Option<&str>,
         most: usize,
     ) -> Result<Vec<StoredObject>, Error> {
-        // Some servers ignore the offset, and Azure includes it.
-        self.pages(folder, Extent::Below(after, most), &mut |object| {
-            Ok(Some(object.name.as_str()) > after)
-        })
-        .await
+        self.pages(folder, Extent::Below(after, most), &mut |_| Ok(true)).await
     }
 
     async fn pages(
@@ -196,9 +195,13 @@ impl Bucket {
                     bytes: listed.size,
                     stored: stored.unwrap_or_default(),
                 };
-                if found.len() < most && wanted(&object)? {
+                // Some servers ignore the offset, and Azure includes it.
+                if found.len() < most && wanted(&object)? && Some(name) > after {
                     found.push(object);
                 }
+            }
+            if found.len() > MAX_LISTED_OBJECTS {
+                return Err(Error::TooManyObjects(prefix));
             }
             options.offset = None;
             let token = page.page_token.filter(|token| !token.is_empty());

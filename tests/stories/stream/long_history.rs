@@ -7,14 +7,17 @@ use quorate::{
     model::backup::{BackupKind, PodTask},
 };
 
-const DAYS: i64 = 60;
+/// Six days for each ten databases of the benchmark.
+fn days() -> i64 {
+    std::env::var("QUORATE_SIZE").map_or(60, |size| size.parse::<i64>().unwrap() * 6 / 10)
+}
 
 /// Gives a folder a full backup, and a manifest for every five minutes since.
-fn fill(shop: &Shop, folder: &str) {
+fn fill(shop: &Shop, folder: &str, days: i64) {
     let full = shop.backups(BackupKind::Full).remove(0);
-    for number in 1..=DAYS * 288 {
+    for number in 1..=days * 288 {
         let at = full.began - SignedDuration::from_mins(5 * number);
-        let is_oldest = number == DAYS * 288;
+        let is_oldest = number == days * 288;
         let kind = if is_oldest { BackupKind::Full } else { BackupKind::Log };
         let files = Files::new(at, kind, full.files.epoch, u32::from(is_oldest), 0);
         let receipt = Receipt { files, began: at, ended: at, last: full.first, ..full.clone() };
@@ -53,9 +56,14 @@ async fn a_log_backup_lists_as_little_after_sixty_days_as_on_the_first() {
     let (shop, pod) = Shop::protected().await;
     drop(pod);
     let young = for_log_backups(&shop).await;
-    fill(&shop, &shop.catalogue().0);
+    fill(&shop, &shop.catalogue().0, days());
     let old = for_log_backups(&shop).await;
-    println!("pages for a Job and a new pod: {young:?} at first, {old:?} after {DAYS} days");
+    println!("| Log backup after {} days | | | | | | {} pages |", days(), old[0]);
+    println!(
+        "| First log backup of a new pod after {} days | | | | | | {} pages |",
+        days(),
+        old[1]
+    );
     // The pod lists the group's backup lines meanwhile.
     assert!(old[0] == young[0] && old[1] <= young[1] + 6, "{young:?}, then {old:?}");
 }
@@ -66,8 +74,24 @@ async fn a_restore_lists_only_both_ends_of_other_databases() {
     drop(pod);
     let restores = async |name| done(shop.job(restore(&[(name, "shop")], None)).await);
     let alone = pages(&shop, restores("first")).await;
-    fill(&shop, &shop.catalogue().0.replace("/shop-", "/stock-"));
+    fill(&shop, &shop.catalogue().0.replace("/shop-", "/stock-"), days());
     let beside = pages(&shop, restores("second")).await;
-    println!("pages for a restore: {alone}, and {beside} beside {DAYS} days of another database");
+    println!("| Restore beside {} days of another database | | | | | | {beside} pages |", days());
     assert!(beside <= alone + 4, "{alone}, then {beside}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_folder_beyond_the_limit_refuses_restores_and_still_takes_log_backups() {
+    let (shop, pod) = Shop::protected().await;
+    drop(pod);
+    fill(&shop, &shop.catalogue().0, 870);
+    let outcome = format!("{:?}", shop.job(restore(&[("copy", "shop")], None)).await);
+    assert!(outcome.contains("more than 500000 objects") && outcome.contains("move"), "{outcome}");
+    let _pod = shop.pod();
+    for _ in 0..2 {
+        let taken = shop.said("log backup of shop: ");
+        shop.write().await;
+        until("a log backup", async || (shop.said("log backup of shop: ") > taken).then_some(()))
+            .await;
+    }
 }
