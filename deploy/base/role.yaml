@@ -53,7 +53,7 @@ rules:
   # Backups, restores and drills. The script of a staged upgrade, and the pods that users reach.
   - apiGroups: [batch]
     resources: [jobs]
-    verbs: [get, create, delete]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get]

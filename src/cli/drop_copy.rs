@@ -15,7 +15,7 @@ use crate::{
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time for the operator to read the spec, and for a copy to leave the group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 

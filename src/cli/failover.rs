@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How often the command asks what has become of its request.
-const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The command gives up after this time. Quorate gives up a request that could not begin a minute
 /// earlier.
 const FAILOVER_COMMAND_TIMEOUT: Duration = Duration::from_secs(DEFAULT_EXPIRY_SECONDS as u64 + 60);

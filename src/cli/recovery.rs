@@ -36,7 +36,7 @@ use std::{ops::ControlFlow, time::Duration};
 use tokio::time::sleep;
 
 /// How often the commands ask how far the work is.
-const PROGRESS_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// This machine's clock may be so far behind that of the cluster.
 const CLOCK_MARGIN: SignedDuration = SignedDuration::from_mins(1);
 

@@ -10,6 +10,7 @@ mod error;
 mod object;
 mod pods;
 mod read;
+mod recent;
 mod report;
 mod sets;
 pub mod upgrade;
@@ -17,6 +18,7 @@ pub mod upgrade;
 pub use apply::with_selector;
 pub use error::Error;
 pub use read::{Data, text, versioned};
+pub use recent::RecentObjects;
 pub use sets::{is_workload, sizes};
 
 use crate::leader::Permits;
@@ -60,18 +62,25 @@ pub struct Kube {
     permits: Permits,
     call_limit: Arc<CallLimit>,
     is_dry_run: bool,
+    recent: Option<Arc<RecentObjects>>,
 }
 
 impl Kube {
     /// A client that only writes while this process leads.
     pub fn new(client: Client, permits: Permits) -> Self {
-        Self { client, permits, call_limit: Arc::new(CallLimit::new()), is_dry_run: false }
+        let call_limit = Arc::new(CallLimit::new());
+        Self { client, permits, call_limit, is_dry_run: false, recent: None }
     }
 
     /// A client that applies, patches and creates objects only as far as admission. It is not for
     /// deletions and statuses.
     pub fn dry_run(&self) -> Self {
-        Self { is_dry_run: true, ..self.clone() }
+        Self { is_dry_run: true, recent: None, ..self.clone() }
+    }
+
+    /// A client for one namespace that reads no object which `recent` has, and adds the others.
+    pub fn remembering(&self, recent: Arc<RecentObjects>) -> Self {
+        Self { recent: Some(recent), ..self.clone() }
     }
 
     /// Waits until one more call may be open.

@@ -18,6 +18,7 @@ use std::fmt::Debug;
 pub(super) struct Object<'a, K = DynamicObject> {
     kube: &'a Kube,
     pub api: Api<K>,
+    resource: ApiResource,
     pub name: String,
     /// Kind, namespace and name, for messages.
     pub what: String,
@@ -29,6 +30,7 @@ impl Kube {
         Object {
             kube: self,
             api: Api::namespaced(self.client.clone(), namespace),
+            resource: ApiResource::erase::<K>(&()),
             name: name.into(),
             what,
         }
@@ -45,7 +47,8 @@ impl Kube {
         let (group, version) = version.split_once('/').unwrap_or(("", version));
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
         let api = Api::namespaced_with(self.client.clone(), namespace, &resource);
-        Object { kube: self, api, name: name.into(), what: format!("{kind} {namespace}/{name}") }
+        let what = format!("{kind} {namespace}/{name}");
+        Object { kube: self, api, resource, name: name.into(), what }
     }
 
     pub(super) async fn list<K: Kind>(
@@ -73,23 +76,63 @@ impl Kube {
 
 impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
     pub async fn write<T>(&self, call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
+        if let Some(recent) = &self.kube.recent {
+            recent.before_write(&self.resource.kind, &self.name);
+        }
         self.kube.write(self.api.namespace(), &self.what, call).await
     }
 
     pub async fn get(&self) -> Result<Option<K>, Error> {
-        self.kube.read(self.api.namespace(), &self.what, self.api.get_opt(&self.name)).await
+        self.read(self.api.get_opt(&self.name)).await
     }
 
     pub async fn metadata(&self) -> Result<Option<PartialObjectMeta<K>>, Error> {
-        self.kube
-            .read(self.api.namespace(), &self.what, self.api.get_metadata_opt(&self.name))
-            .await
+        self.read(self.api.get_metadata_opt(&self.name)).await
+    }
+
+    /// A client that remembers objects reads the whole object in place of `call`.
+    async fn read<T: DeserializeOwned>(
+        &self,
+        call: impl Future<Output = kube::Result<Option<T>>>,
+    ) -> Result<Option<T>, Error> {
+        let namespace = self.api.namespace();
+        let Some(recent) = &self.kube.recent else {
+            return self.kube.read(namespace, &self.what, call).await;
+        };
+        let found = match recent.get(&self.resource.kind, &self.name) {
+            Some(known) => known,
+            None => {
+                let api = self.untyped();
+                let found = self.kube.read(namespace, &self.what, api.get_opt(&self.name)).await?;
+                let found = found.map(serde_json::to_value).transpose()?;
+                recent.put(&self.resource.kind, &self.name, found.clone());
+                found
+            }
+        };
+        Ok(found.map(serde_json::from_value).transpose()?)
+    }
+
+    fn untyped(&self) -> Api<DynamicObject> {
+        let namespace = self.api.namespace().unwrap_or_default();
+        Api::namespaced_with(self.kube.client.clone(), namespace, &self.resource)
+    }
+
+    /// Runs a write whose answer is the new object.
+    async fn change(
+        &self,
+        call: impl Future<Output = kube::Result<DynamicObject>>,
+    ) -> Result<(), Error> {
+        let new = self.write(call).await?;
+        if let Some(recent) = &self.kube.recent {
+            recent.put(&self.resource.kind, &self.name, Some(serde_json::to_value(new)?));
+        }
+        Ok(())
     }
 
     /// Server-side apply, which takes fields from other managers.
     pub async fn apply(&self, manager: &str, fields: &Value) -> Result<(), Error> {
         let params = PatchParams { dry_run: self.kube.is_dry_run, ..strict(manager) };
-        self.write(self.api.patch(&self.name, &params, &Patch::Apply(fields))).await.map(drop)
+        self.change(self.untyped().patch(&self.name, &params, &Patch::Apply(fields))).await
     }
 
     /// The same for the status. Returns the new object. That it was deleted meanwhile is no refusal.
@@ -105,7 +148,7 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
 
     pub async fn merge(&self, patch: &Value) -> Result<(), Error> {
         let params = PatchParams { dry_run: self.kube.is_dry_run, ..PatchParams::default() };
-        self.write(self.api.patch(&self.name, &params, &Patch::Merge(patch))).await.map(drop)
+        self.change(self.untyped().patch(&self.name, &params, &Patch::Merge(patch))).await
     }
 
     /// The UID makes sure that it is the object that was read.
@@ -124,7 +167,9 @@ impl Object<'_> {
     pub async fn create(&self, params: &PostParams, manifest: Value) -> Result<(), Error> {
         let dry_run = params.dry_run || self.kube.is_dry_run;
         let params = PostParams { dry_run, ..params.clone() };
-        self.write(self.api.create(&params, &serde_json::from_value(manifest)?)).await.map(drop)
+        let object = serde_json::from_value(manifest)?;
+        let call = self.api.create(&params, &object);
+        if dry_run { self.write(call).await.map(drop) } else { self.change(call).await }
     }
 }
 

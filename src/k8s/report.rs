@@ -97,21 +97,21 @@ impl Kube {
     }
 
     /// Writes the status of a group or an upgrade without its records, unless the object has it
-    /// already.
+    /// already. Returns the new object, if it has written one.
     pub async fn status<K: Kind + HasStatus<Status: Serialize>>(
         &self,
         live: &K,
         status: &K::Status,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<K>, Error> {
         let mut now = serde_json::to_value(live.status())?;
         let status = serde_json::to_value(status)?;
         if let Some(now) = now.as_object_mut() {
             now.retain(|field, _| !RECORDS.contains(&field.as_str()));
         }
         if contains(&now, &status) && contains(&status, &now) {
-            return Ok(());
+            return Ok(None);
         }
-        self.apply_status(live, manager::STATUS, None, status).await.map(drop)
+        self.apply_status(live, manager::STATUS, None, status).await.map(Some)
     }
 
     /// Writes the status of an object that cannot be read: only these conditions. The records stay.

@@ -1,5 +1,5 @@
 //! Observes the backups and restores of a group: the reports of their pods on the primary, and
-//! their Jobs. No reconcile waits for that.
+//! their Jobs. A reconcile waits a moment for that, unless a role has to change.
 
 pub mod history;
 pub mod remembered;
@@ -10,7 +10,9 @@ pub use status::known;
 use super::{
     connect::instances::Instances,
     readers::{ReadContext, Reader},
-    runtime::background::{Background, ROUTINE_READ_INTERVAL},
+    runtime::background::{
+        Background, MINIMAL_WAIT_TIMEOUT, QUERY_WAIT_TIMEOUT, ROUTINE_READ_INTERVAL,
+    },
     watch::pod_errors::why_it_waits,
 };
 use crate::{
@@ -78,6 +80,8 @@ pub struct BackupReader {
     pause: Duration,
     /// The Jobs that were read, and since when they are like that.
     jobs: BTreeMap<JobKind, (Found, Instant)>,
+    /// The resource versions of the Jobs that the watch has shown.
+    watched: BTreeMap<JobKind, String>,
     /// Why a Job could not be read.
     wrong: Option<String>,
     /// Jobs that have to be read although they were absent.
@@ -91,9 +95,22 @@ impl Reader for BackupReader {
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
-        let ReadContext { observation, failures, shared, instances, .. } = context;
+        let ReadContext { observation, failures, shared, instances, is_steady, .. } = context;
         if observation.group.backups.is_asked_for() || self.has_job() {
-            self.ask(&shared.kube, instances, observation).await;
+            let group = &observation.group;
+            let version = |kind: &JobKind| {
+                Some((
+                    *kind,
+                    shared.stores.jobs.version(&group.namespace, &job_name(group, *kind))?,
+                ))
+            };
+            let watched = JobKind::VARIANTS.iter().filter_map(version).collect();
+            if std::mem::replace(&mut self.watched, watched) != self.watched {
+                self.reading.cancel();
+                self.reading.expire();
+            }
+            let timeout = if is_steady { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
+            self.ask(&shared.kube, instances, observation, timeout).await;
         } else {
             *self = Self::default();
         }
@@ -122,7 +139,13 @@ impl BackupReader {
         self.doubted.insert(kind);
     }
 
-    async fn ask(&mut self, kube: &Kube, instances: &Instances, observation: &mut Observation) {
+    async fn ask(
+        &mut self,
+        kube: &Kube,
+        instances: &Instances,
+        observation: &mut Observation,
+        timeout: Duration,
+    ) {
         let subject = subject(observation);
         if self.subject.as_ref().is_none_or(|(known, _)| *known != subject) {
             // The last reports stay until there are others, but they are too old to count.
@@ -143,7 +166,9 @@ impl BackupReader {
         let kinds = JobKind::VARIANTS.iter().copied().filter(may_exist).collect();
         let before = self.reading.get().map(|reading| (reading.at, reading.reports.clone()));
         self.reading
-            .ask(self.pause, || read(kube.clone(), instances.clone(), primary, kinds, before))
+            .ask_and_wait(self.pause, timeout, || {
+                read(kube.clone(), instances.clone(), primary, kinds, before)
+            })
             .await;
         self.take_jobs(if observation.is_importing() { JobKind::Import } else { JobKind::Restore });
         self.add_to(observation, since);

@@ -4,11 +4,12 @@ use super::objects;
 use crate::{
     api::AvailabilityGroup,
     controller::{
+        connect::access::SECRET_READ_INTERVAL,
         runtime::{background::Housekeeping, backoff::Tries},
         shared::Shared,
     },
     decide::{Observation, Reason, diagnose::list},
-    k8s,
+    k8s::{self, RecentObjects},
     model::{Group, Message, group::Pods},
 };
 use kube::core::DeserializeGuard;
@@ -44,6 +45,8 @@ pub struct Applied {
     /// Whether the objects have to be applied again, although the fingerprint is the same.
     is_expired: bool,
     running: Option<Housekeeping<ApplyAttempt>>,
+    /// What the last attempts have read and written.
+    recent: Arc<RecentObjects>,
 }
 
 /// One attempt to apply a group's Kubernetes objects.
@@ -102,6 +105,16 @@ impl Applied {
         self.is_expired = true;
     }
 
+    /// Makes the next attempt read every object from the API server.
+    pub fn forget_objects(&mut self) {
+        self.recent = Arc::default();
+    }
+
+    /// Whether the last attempt may have changed a Secret.
+    pub fn take_secret_write(&self) -> bool {
+        self.recent.take_secret_write()
+    }
+
     pub fn is_running(&self) -> bool {
         self.running.is_some()
     }
@@ -119,13 +132,20 @@ impl Applied {
         let has_metadata = self.group.as_ref().is_some_and(|applied| {
             applied.pods.labels == pods.labels && applied.pods.annotations == pods.annotations
         });
+        // No watch shows a change of a Secret. Secrets are read as often as for their passwords.
+        self.recent.retain(SECRET_READ_INTERVAL, |kind, name, version| {
+            let namespace = &observation.group.namespace;
+            kind == "Secret" && version.is_some()
+                || shared.stores.shows_version(kind, namespace, name, version)
+        });
+        let kube = shared.kube.remembering(self.recent.clone());
         let (shared, observation, spec) = (shared.clone(), observation.clone(), spec.cloned());
         self.is_expired = false;
         self.running = Some(Housekeeping::spawn(async move {
             let mut undone = Vec::new();
-            let mut outcome = objects::apply(&shared, &observation, &mut undone).await;
+            let mut outcome = objects::apply(&shared, &kube, &observation, &mut undone).await;
             if outcome.is_ok() && !has_metadata {
-                let updated = objects::update_metadata(&shared.kube, &observation.group).await;
+                let updated = objects::update_metadata(&kube, &observation.group).await;
                 outcome = updated.and(outcome);
             }
             announce_undone(&shared, &observation.group, undone);
@@ -149,6 +169,9 @@ impl Applied {
             Ok(volumes) => (None, volumes.missing.clone()),
             Err(error) => (Some(error.to_string()), None),
         };
+        if refused.is_some() {
+            self.recent.clear();
+        }
         // The timer restarts when the problem changes between a refusal and a missing volume claim,
         // so that time spent refused does not count towards `CLAIM_TIMEOUT`.
         let is_repeated = self.fingerprint == wanted && self.missing.is_some() == missing.is_some();

@@ -30,10 +30,11 @@ pub struct Volumes {
 /// Kubernetes objects whose manual edits were reverted.
 pub async fn apply(
     shared: &Shared,
+    kube: &Kube,
     observation: &Observation,
     undone: &mut Vec<String>,
 ) -> Result<Volumes, Error> {
-    let Shared { kube, random, .. } = shared;
+    let random = &shared.random;
     let group = &*desired::for_objects(observation);
     let operator_secret = resources::operator_secret(group, [random(), random(), random()]);
     let for_clients = client_services::wanted(observation, group);
@@ -71,7 +72,7 @@ pub async fn apply(
         Some(policy) => kube.apply_over_edits(&policy, undone).await,
         None => kube.remove(&resources::unwanted_network_policy(group)).await,
     })?;
-    go_on(pods(shared, observation, undone).await)?;
+    go_on(pods(shared, kube, observation, undone).await)?;
     let mut volumes = Volumes::default();
     let mut refused = Vec::new();
     for claim in claim::all(group) {
@@ -83,7 +84,7 @@ pub async fn apply(
             other => volumes.missing = other?.or(volumes.missing),
         }
     }
-    if let Err(error) = backup_pod(shared, observation, undone).await {
+    if let Err(error) = backup_pod(shared, kube, observation, undone).await {
         refused.push(error.to_string());
     }
     volumes.refused = (!refused.is_empty()).then(|| refused.join("; "));
@@ -106,11 +107,15 @@ fn services(observation: &Observation, group: &Group) -> Vec<Value> {
 }
 
 /// A stage that takes over production's clients begins with production's generated password.
-async fn admin_secret(shared: &Shared, observation: &Observation) -> Result<Value, Error> {
+async fn admin_secret(
+    shared: &Shared,
+    kube: &Kube,
+    observation: &Observation,
+) -> Result<Value, Error> {
     let group = &observation.group;
     let mut password = None;
     if let Some(production) = desired::inherits_password_from(observation) {
-        let secret = shared.kube.secret(&group.namespace, &production.admin_secret()).await?;
+        let secret = kube.secret(&group.namespace, &production.admin_secret()).await?;
         password = secret.and_then(|secret| text(&secret, resources::PASSWORD));
     }
     Ok(resources::admin_secret(group, password, &(shared.random)()))
@@ -119,21 +124,21 @@ async fn admin_secret(shared: &Shared, observation: &Observation) -> Result<Valu
 /// Applies the Secrets that the pods mount, and then the StatefulSets.
 async fn pods(
     shared: &Shared,
+    kube: &Kube,
     observation: &Observation,
     undone: &mut Vec<String>,
 ) -> Result<(), Error> {
-    let Shared { kube, keys, .. } = shared;
     let group = &*desired::for_objects(observation);
     let members = &observation.replicas.keys().cloned().collect();
     if group.pods.admin_generated {
-        kube.create_if_absent(&admin_secret(shared, observation).await?).await?;
+        kube.create_if_absent(&admin_secret(shared, kube, observation).await?).await?;
     } else {
         // The result is unused. The read fails if `spec.adminSecret` names a Secret that the group
         // may not use, which keeps that Secret out of the pods.
         kube.secret(&group.namespace, &group.pods.admin_secret.0).await?;
     }
     if group.pods.tls_secret.is_none() {
-        certificates::apply(kube, observation, keys).await?;
+        certificates::apply(kube, observation, &shared.keys).await?;
     }
     let all = with_members(group, members);
     volumes::check_claims(kube, &all).await?;
@@ -156,10 +161,11 @@ async fn pods(
 
 async fn backup_pod(
     shared: &Shared,
+    kube: &Kube,
     observation: &Observation,
     undone: &mut Vec<String>,
 ) -> Result<(), Error> {
-    let Shared { kube, random, .. } = shared;
+    let random = &shared.random;
     let group = &*desired::for_objects(observation);
     let Some(backup) = &group.backups.backup else {
         kube.remove(&resources::backup::unwanted_deployment(group)).await?;

@@ -106,6 +106,7 @@ pub async fn wait<'a>(
         wakeup.within(pause).await;
         return Turn::default();
     };
+    state.applied.forget_objects();
     let (answers, answered) = state.probes.take();
     let (status, written) = state.last_status.written.take().unzip();
     let packed = Packed::new((answers, status, state.credentials.endpoint_certificates.take()));

@@ -37,6 +37,7 @@ use crate::{
         statement::distributed::{self as statement, LinkSecrets},
     },
 };
+use tokio::time::Instant;
 
 impl Executable for Action {
     fn name(&self) -> &'static str {
@@ -267,7 +268,10 @@ impl UpgradeActor<'_> {
         match step {
             Action::Record(record) => {
                 super::finalizer::before(self.shared, self.object, record).await?;
-                kube.upgrade_record(self.object, record).await.map(|new| *self.object = new)
+                self.state.object = None;
+                *self.object = kube.upgrade_record(self.object, record).await?;
+                self.state.object = Some((Instant::now(), self.object.clone()));
+                Ok(())
             }
             Action::Claim(slot, upgrade) => self.claim(*slot, upgrade.as_deref()).await,
             Action::Lead { endpoint, selector } => {

@@ -38,7 +38,11 @@ use crate::{
 use act::UpgradeActor;
 use state::UpgradeState;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
+
+/// An upgrade is read again after this time although the watch shows no change, because the watch
+/// may have lost an event.
+const UNCHANGED_OBJECT_MAX_AGE: Duration = Duration::from_secs(1);
 
 /// Observes, decides, executes and reports. Returns the time until the next reconcile.
 async fn reconcile(
@@ -104,7 +108,7 @@ async fn object(
 ) -> Result<RollingUpgrade, Undecided> {
     let watched = shared.stores.upgrade(key).ok_or(Undecided::Gone)?;
     shared.permits.permit().ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?;
-    let mut object = match shared.kube.get::<RollingUpgrade>(&key.0, &key.1).await {
+    let mut object = match newest(shared, key, state).await {
         Ok(object) => object.ok_or(Undecided::Retry(UNDECIDED_RETRY_DELAY))?,
         Err(error) => {
             if let k8s::Error::Unreadable(why) = &error {
@@ -135,4 +139,22 @@ async fn object(
         };
     }
     Ok(object)
+}
+
+/// Asks the API server, unless it has just sent the version that the watch shows.
+async fn newest(
+    shared: &Shared,
+    key: &Key,
+    state: &mut UpgradeState,
+) -> Result<Option<RollingUpgrade>, k8s::Error> {
+    state.object.take_if(|(at, known)| {
+        let version = known.metadata.resource_version.as_deref();
+        at.elapsed() >= UNCHANGED_OBJECT_MAX_AGE
+            || !shared.stores.upgrades.shows_version(&key.0, &key.1, version)
+    });
+    if state.object.is_none() {
+        let asked = Instant::now();
+        state.object = shared.kube.get(&key.0, &key.1).await?.map(|object| (asked, object));
+    }
+    Ok(state.object.as_ref().map(|(_, object)| object.clone()))
 }

@@ -116,4 +116,7 @@ async fn write(
     }
     state.written_at = Some(Instant::now());
     state.last_status = written.is_ok().then_some(status);
+    if let Ok(Some(new)) = written {
+        state.object = Some((Instant::now(), new));
+    }
 }

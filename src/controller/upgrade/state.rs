@@ -2,7 +2,7 @@
 
 use super::observe::Observer;
 use crate::{
-    api::v1alpha1::upgrade_status::RollingUpgradeStatus,
+    api::{RollingUpgrade, v1alpha1::upgrade_status::RollingUpgradeStatus},
     controller::{
         execute::RunningStep,
         runtime::{failures::Failures, requeue::Requeue},
@@ -16,6 +16,8 @@ use tokio::time::Instant;
 pub struct UpgradeState {
     /// UID of the object to which this state belongs.
     pub uid: Option<String>,
+    /// The object as the API server has sent it last, and when.
+    pub object: Option<(Instant, RollingUpgrade)>,
     pub observer: Observer,
     /// Batches that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Action>>,

@@ -67,6 +67,11 @@ impl<V> Cache<V> {
         self.objects.read().get(&(namespace.into(), name.into()))?.0.clone()
     }
 
+    /// Whether an object has this resource version. `None` stands for one that does not exist.
+    pub fn shows_version(&self, namespace: &str, name: &str, version: Option<&str>) -> bool {
+        self.was_listed() && self.version(namespace, name).as_deref() == version
+    }
+
     /// The wanted objects of all namespaces.
     pub fn all(&self, wanted: impl Fn(&V) -> bool) -> Vec<Arc<V>> {
         self.objects

@@ -29,7 +29,7 @@ use futures::{
 };
 
 use k8s_openapi::api::{
-    apps::v1::Deployment, core::v1::Node, networking::v1::NetworkPolicy,
+    apps::v1::Deployment, batch::v1::Job, core::v1::Node, networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
 };
 use kube::{
@@ -87,6 +87,8 @@ pub struct Stores {
     pub claims: Cache<WatchedClaim>,
     /// Their StatefulSets, disruption budgets, NetworkPolicies and Deployments.
     owned: [Cache<Owned>; 4],
+    /// Their Jobs, of which only the versions are read here.
+    pub jobs: Cache<Owned>,
     pub failovers: Cache<DeserializeGuard<Failover>>,
     pub backups: Cache<DeserializeGuard<Backup>>,
     pub nodes: Cache<Node>,
@@ -127,6 +129,7 @@ pub fn start(
         watches.namespaced::<Meta<NetworkPolicy>, _>(&ours, Owned::new, drift()),
         watches.namespaced::<Meta<Deployment>, _>(&ours, Owned::new, drift()),
     ];
+    let jobs = watches.namespaced::<Meta<Job>, _>(&ours, Owned::new, on_job(wakeups));
     let failovers = watches.namespaced(&any, stripped, on_request::<Failover>(wakeups));
     let backups = watches.namespaced(&any, stripped, on_request::<Backup>(wakeups));
     let upgrades = watches.namespaced(&any, stripped, on_upgrade(upgrades));
@@ -151,6 +154,7 @@ pub fn start(
         services,
         claims,
         owned,
+        jobs,
         failovers,
         backups,
         nodes,
@@ -186,6 +190,28 @@ impl Stores {
             services.iter().map(|service| &service.owned).chain(others.iter().map(Arc::as_ref));
         let versions: Vec<_> = all.map(|owned| &owned.version).collect();
         self.owned.iter().all(Cache::was_listed).then(|| format!("{versions:?}"))
+    }
+
+    /// Whether the watch of a kind has delivered this resource version of an object. `None` stands
+    /// for an object that does not exist.
+    pub fn shows_version(
+        &self,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+        version: Option<&str>,
+    ) -> bool {
+        let [sets, budgets, policies, deployments] = &self.owned;
+        match kind {
+            "Pod" => self.pods.shows_version(namespace, name, version),
+            "Service" => self.services.shows_version(namespace, name, version),
+            "PersistentVolumeClaim" => self.claims.shows_version(namespace, name, version),
+            "StatefulSet" => sets.shows_version(namespace, name, version),
+            "PodDisruptionBudget" => budgets.shows_version(namespace, name, version),
+            "NetworkPolicy" => policies.shows_version(namespace, name, version),
+            "Deployment" => deployments.shows_version(namespace, name, version),
+            _ => false,
+        }
     }
 
     /// The StatefulSet of this name, if it belongs to a group.
@@ -372,7 +398,7 @@ fn wake<'a, V, T: PartialEq>(
 
 /// A status that the operator itself writes wakes up no group. Only a new object, another spec,
 /// another upgrade or a deletion does. Upgrades are woken up by every event about a group that
-/// takes part in one.
+/// takes part in one, and by a group that becomes Ready, for which Preflight may wait.
 fn on_group(
     wakeups: &Wakeups,
     upgrades: &Wakeups,
@@ -380,7 +406,9 @@ fn on_group(
     let wakeups = wakeups.clone();
     let upgrades = upgrades.clone();
     move |change| {
-        if change.now.is_some_and(|group| group.upgrade.is_some()) {
+        if change.now.is_some_and(|group| group.upgrade.is_some())
+            || change.affects(|group| group.is_ready)
+        {
             upgrades.notify_all();
         }
         wake(&wakeups, &change, |group| (&group.version, &group.upgrade, &group.refresh));
@@ -400,6 +428,13 @@ fn on_pod(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, WatchedPod>) + use<
     let wakeups = wakeups.clone();
     move |change| {
         change.last().iter().flat_map(|pod| &pod.group).for_each(|group| wakeups.notify(group))
+    }
+}
+
+fn on_job(wakeups: &Wakeups) -> impl FnMut(WatchedChange<'_, Owned>) + use<> {
+    let wakeups = wakeups.clone();
+    move |change| {
+        change.last().iter().flat_map(|job| &job.group).for_each(|group| wakeups.notify(group))
     }
 }
 

@@ -23,6 +23,7 @@ use kube::{
     Resource, ResourceExt as _,
     core::{DeserializeGuard, DynamicObject},
 };
+use serde_json::Value;
 
 /// A group whose object may be unreadable.
 pub type Guarded = DeserializeGuard<AvailabilityGroup>;
@@ -38,6 +39,8 @@ pub struct WatchedGroup {
     pub version: (Option<String>, Option<i64>, bool),
     /// `status.upgrade` as JSON.
     pub upgrade: Option<String>,
+    /// Whether its condition Ready is True.
+    pub is_ready: bool,
     /// Annotation `quorate.dev/refresh`.
     pub refresh: Option<String>,
     pub too_new: Option<TooNew>,
@@ -52,8 +55,11 @@ impl WatchedGroup {
         }
         let meta = object.meta();
         let named = |pointer: &str| Some(object.data.pointer(pointer)?.as_str()?.to_owned());
+        let conditions = object.data.pointer("/status/conditions").and_then(Value::as_array);
+        let says_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
         Self {
             refresh,
+            is_ready: conditions.is_some_and(|all| all.iter().any(says_ready)),
             name: object.name_any(),
             replaces: ["/spec/stageOf/group", "/spec/stageOf/database"]
                 .into_iter()
