@@ -32,7 +32,8 @@ pub(crate) struct Bench {
     /// Group counts in ascending order; each group has three replicas
     #[arg(long, value_delimiter = ',', default_values_t = [1, 10, 100, 1_000])]
     groups: Vec<u16>,
-    /// Numbers of databases and of logins in the journeys
+    /// Numbers of databases, logins and jobs in the journeys. For each ten, they have six days of
+    /// backups and 300 migrations
     #[arg(long, value_delimiter = ',', default_values_t = [10, 100], value_parser = clap::value_parser!(u8).range(2..=100))]
     sizes: Vec<u8>,
     /// What causes the failovers
@@ -41,8 +42,8 @@ pub(crate) struct Bench {
     /// Numbers of regions over which upgrades run
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2], value_parser = clap::value_parser!(u8).range(1..=2))]
     regions: Vec<u8>,
-    /// Measure failovers, upgrades, and the restore with seeding, with this program as the
-    /// operator, such as a build of an earlier commit
+    /// Measure failovers, upgrades, journeys, and the restore with seeding, with this program as
+    /// the operator, such as a build of an earlier commit
     #[arg(long, value_name = "FILE")]
     operator: Option<PathBuf>,
     /// Sizes of the database that is imported and restored
@@ -68,7 +69,7 @@ enum Part {
     Imports,
     /// The operator's resource use by group count, without a cluster
     Groups,
-    /// Simulated seconds and requests of everyday work, without a cluster
+    /// Seconds and requests of everyday work, and of the commands of the plugin
     Journeys,
 }
 
@@ -97,7 +98,7 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
                 json!({"upgrades": options.regions.iter().map(measure).collect::<Result<Vec<_>>>()?})
             }
             Part::Imports => json!({"imports": imports::measure(layout, options, progress)?}),
-            Part::Journeys => json!({"journeys": journeys::measure(&options.sizes, progress)?}),
+            Part::Journeys => json!({"journeys": journeys::measure(layout, options, progress)?}),
             Part::Groups => {
                 cluster::down(layout, false, progress)?;
                 progress.say("compiling a release build and measuring groups");

@@ -11,8 +11,9 @@ use crate::{
 };
 use meter::Meter;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
-/// The number of databases and of logins.
+/// The number of databases, of logins and of jobs.
 fn size() -> usize {
     std::env::var("QUORATE_SIZE").map_or(2, |size| size.parse().unwrap())
 }
@@ -66,6 +67,19 @@ async fn backs_up(stage: &Stage, name: &str, kind: &str) {
     .await;
 }
 
+/// Creates jobs on the primary, and waits until a secondary has them.
+async fn add_jobs(stage: &Stage, count: usize) {
+    let add = |number| format!("EXEC msdb.dbo.sp_add_job @job_name = N'nightly{number}';");
+    stage.as_administrator("orders-0", &(0..count).map(add).collect::<String>()).await.unwrap();
+    let jobs = || stage.as_administrator("orders-2", "SELECT name FROM msdb.dbo.sysjobs;");
+    let copied = async {
+        while jobs().await.unwrap().len() < count {
+            stage.pass(seconds(1) / 2).await;
+        }
+    };
+    stage.check(timeout(seconds(600), copied).await.is_ok(), "the jobs are copied");
+}
+
 /// One stays free for the journeys that add a login and a database.
 #[tokio::test(start_paused = true)]
 async fn everyday_work_stays_within_its_budgets() {
@@ -73,6 +87,7 @@ async fn everyday_work_stays_within_its_budgets() {
     budget(50_000 * size as u64);
     let stage = Stage::empty(recovery::setup(12_601).spec(|spec| {
         spec["backup"].as_object_mut().unwrap().remove("logIntervalSeconds");
+        spec["configuration"]["sqlagent.enabled"] = true.into();
         (spec["databases"], spec["logins"]) = (databases(size - 1), logins(size - 1));
     }));
     let (stage, bucket) = (&stage, open_bucket(&stage));
@@ -87,8 +102,10 @@ async fn everyday_work_stays_within_its_budgets() {
     let added = changes(stage, |spec| spec["databases"] = databases(size));
     meter.measure("Add a database", added).await;
     rests().await;
-    meter.measure("Full backup", backs_up(stage, "full", "Full")).await;
-    meter.measure("Log backup", backs_up(stage, "log", "Log")).await;
+    meter.measure("Add the jobs", add_jobs(stage, size)).await;
+    rests().await;
+    let full = meter.measure("Full backup", backs_up(stage, "full", "Full")).await;
+    let log = meter.measure("Log backup", backs_up(stage, "log", "Log")).await;
     let switchover = async {
         stage.ask("planned", "orders-1");
         settles(stage, |it| it.answer("planned") == Some(true) && it.is_ready()).await;
@@ -123,6 +140,9 @@ async fn everyday_work_stays_within_its_budgets() {
         settles(stage, |it| pods(it).is_empty()).await;
     };
     meter.measure("Delete", delete).await;
+    for cost in [full, log] {
+        holds(stage, cost.waiting < seconds(1), &format!("a backup waited {:?}", cost.waiting));
+    }
     for (cost, most) in [(smaller, 15), (hibernated, 40)] {
         holds(stage, cost.time < seconds(most), &format!("pods took {:?} to stop", cost.time));
     }
@@ -144,6 +164,6 @@ async fn an_upgrade_stays_within_its_budgets() {
         printed::comes_to(stage, &manifests[1], "Succeeded").await;
     };
     let cost = meter.measure("Upgrade with its rehearsal", upgrade).await;
-    holds(stage, cost.all_requests() <= 1_000, &format!("{:?}", cost.requests));
+    holds(stage, cost.all_requests() <= 750, &format!("{:?}", cost.requests));
     holds(stage, cost.time < seconds(25), &format!("it took {:?}", cost.time));
 }
