@@ -1140,6 +1140,11 @@ spec:
                 required:
                 - store
                 type: object
+                x-kubernetes-validations:
+                - message: >-
+                    spec.backup.retentionDays must be at most 15 times logIntervalSeconds, or a
+                    database would have too many backups to restore; lower the one or raise the other
+                  rule: "!has(self.retentionDays) || !has(self.logIntervalSeconds) || self.retentionDays <= 15 * self.logIntervalSeconds"
               certificateRotation:
                 description: |-
                   Any value, such as `"2026-12-02"`. Change it to rotate the mirroring endpoint certificates,

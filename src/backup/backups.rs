@@ -29,6 +29,9 @@ use std::{
 /// the Job has failed.
 const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// No spec may keep so many, so such a folder has lacked its retention for years.
+const MAX_FOLDER_OBJECTS: usize = 3_000_000;
+
 pub(super) struct Backups<'a> {
     pub pod: &'a BackupPod,
     pub group: GroupName,
@@ -61,6 +64,19 @@ async fn outline_of(
         }
     }
     Ok(outline)
+}
+
+async fn whole_folder(pod: &BackupPod, path: &str) -> BackupResult<Vec<StoredObject>> {
+    let listed = pod.bucket()?.list_after(path, None, MAX_FOLDER_OBJECTS + 1).await;
+    let objects = pod.map_store_error(listed)?;
+    if objects.len() > MAX_FOLDER_OBJECTS {
+        return Err(BackupError::with_remedy(
+            BackupFault::Unsupported,
+            format!("folder {path} has more than {MAX_FOLDER_OBJECTS} objects"),
+            "move its oldest objects, up to a full backup, out of the group's folder",
+        ));
+    }
+    Ok(objects)
 }
 
 fn is_of_full_backup(object: &StoredObject) -> bool {
@@ -149,7 +165,7 @@ impl<'a> Backups<'a> {
             own.iter().map(|object| folder(&object.name)).filter(is_read).collect();
         for folder in folders {
             let path = format!("{}/{folder}", self.group);
-            for object in self.pod.retry(|| self.pod.list(&path)).await? {
+            for object in self.pod.retry(|| whole_folder(self.pod, &path)).await? {
                 objects.push(StoredObject { name: format!("{folder}/{}", object.name), ..object });
             }
         }

@@ -88,11 +88,6 @@ impl BackupError {
                  rule"
                     .into(),
             ),
-            store::Error::TooManyObjects(_) => Some(
-                "move its oldest objects, up to a full backup, out of the group's folder; then \
-                 shorten the retention, or raise logIntervalSeconds"
-                    .into(),
-            ),
             _ => remedy(cause, store),
         };
         Self::new(cause, Message::new(message, remedy))

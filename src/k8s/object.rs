@@ -83,11 +83,11 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
     }
 
     pub async fn get(&self) -> Result<Option<K>, Error> {
-        self.read(self.api.get_opt(&self.name)).await
+        self.read(Box::pin(self.api.get_opt(&self.name))).await
     }
 
     pub async fn metadata(&self) -> Result<Option<PartialObjectMeta<K>>, Error> {
-        self.read(self.api.get_metadata_opt(&self.name)).await
+        self.read(Box::pin(self.api.get_metadata_opt(&self.name))).await
     }
 
     /// A client that remembers objects reads the whole object in place of `call`.
@@ -103,7 +103,8 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
             Some(known) => known,
             None => {
                 let api = self.untyped();
-                let found = self.kube.read(namespace, &self.what, api.get_opt(&self.name)).await?;
+                let call = Box::pin(api.get_opt(&self.name));
+                let found = self.kube.read(namespace, &self.what, call).await?;
                 let found = found.map(serde_json::to_value).transpose()?;
                 recent.put(&self.resource.kind, &self.name, found.clone());
                 found
@@ -132,7 +133,8 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
     /// Server-side apply, which takes fields from other managers.
     pub async fn apply(&self, manager: &str, fields: &Value) -> Result<(), Error> {
         let params = PatchParams { dry_run: self.kube.is_dry_run, ..strict(manager) };
-        self.change(self.untyped().patch(&self.name, &params, &Patch::Apply(fields))).await
+        self.change(Box::pin(self.untyped().patch(&self.name, &params, &Patch::Apply(fields))))
+            .await
     }
 
     /// The same for the status. Returns the new object. That it was deleted meanwhile is no refusal.
@@ -148,7 +150,7 @@ impl<K: Resource + Clone + Debug + DeserializeOwned> Object<'_, K> {
 
     pub async fn merge(&self, patch: &Value) -> Result<(), Error> {
         let params = PatchParams { dry_run: self.kube.is_dry_run, ..PatchParams::default() };
-        self.change(self.untyped().patch(&self.name, &params, &Patch::Merge(patch))).await
+        self.change(Box::pin(self.untyped().patch(&self.name, &params, &Patch::Merge(patch)))).await
     }
 
     /// The UID makes sure that it is the object that was read.
@@ -168,7 +170,7 @@ impl Object<'_> {
         let dry_run = params.dry_run || self.kube.is_dry_run;
         let params = PostParams { dry_run, ..params.clone() };
         let object = serde_json::from_value(manifest)?;
-        let call = self.api.create(&params, &object);
+        let call = Box::pin(self.api.create(&params, &object));
         if dry_run { self.write(call).await.map(drop) } else { self.change(call).await }
     }
 }

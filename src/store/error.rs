@@ -1,6 +1,6 @@
 //! Why the store did not do something, in words that stay the same from one request to the next.
 
-use super::{MAX_LISTED_OBJECTS, sas::without_signatures};
+use super::sas::without_signatures;
 use crate::model::{backup::BackupFault, format::TooNew};
 
 /// S3 API reference, GetObject; Azure Storage REST API, "Blob Storage error codes".
@@ -24,8 +24,6 @@ pub enum Error {
     TooNew(#[from] TooNew),
     #[error("has a lease on a file that is to be deleted")]
     Leased,
-    #[error("has more than {MAX_LISTED_OBJECTS} objects in folder {0}")]
-    TooManyObjects(String),
 }
 
 impl Error {
@@ -35,7 +33,7 @@ impl Error {
             Self::NotTrusted(_) => BackupFault::StoreNotTrusted,
             Self::Refused(_) | Self::Archived(_) | Self::Leased => BackupFault::StoreRefused,
             Self::Full(_) => BackupFault::StoreFull,
-            Self::TooNew(_) | Self::TooManyObjects(_) => BackupFault::Unsupported,
+            Self::TooNew(_) => BackupFault::Unsupported,
             Self::Gone => BackupFault::BackupMissing,
         }
     }

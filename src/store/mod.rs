@@ -30,10 +30,6 @@ use object_store::{
 };
 use std::sync::Arc;
 
-/// A restore from so many objects still fits into the memory of its Job. Log backups every five
-/// minutes reach this number after more than two years.
-const MAX_LISTED_OBJECTS: usize = 500_000;
-
 enum StoreClient {
     S3(AmazonS3),
     Azure(BlobContainer),
@@ -199,9 +195,6 @@ impl Bucket {
                 if found.len() < most && wanted(&object)? && Some(name) > after {
                     found.push(object);
                 }
-            }
-            if found.len() > MAX_LISTED_OBJECTS {
-                return Err(Error::TooManyObjects(prefix));
             }
             options.offset = None;
             let token = page.page_token.filter(|token| !token.is_empty());

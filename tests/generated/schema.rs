@@ -191,6 +191,9 @@ fn memory_limits_and_quantities_are_checked() {
         )],
         "resources.limits.memory must be at least 2Gi",
     );
+    let store = json!({"endpoint": "s3.example.test", "bucket": "backups", "secretName": "store"});
+    let backup = json!({"store": store, "retentionDays": 451, "logIntervalSeconds": 30});
+    refused(&[("/spec/backup", backup)], "at most 15 times logIntervalSeconds");
     for size in ["", "0", "20", "20m", "20GB", "-1Gi", "many"] {
         refused(&[("/spec/storage/size", json!(size))], "storage.size must be at least 128Mi");
         refused(

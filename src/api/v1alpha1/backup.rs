@@ -17,6 +17,11 @@ pub const DEFAULT_LOG_INTERVAL_SECONDS: i32 = 300;
 #[skip_serializing_none]
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation =
+    Rule::new("!has(self.retentionDays) || !has(self.logIntervalSeconds) || \
+               self.retentionDays <= 15 * self.logIntervalSeconds")
+    .message("spec.backup.retentionDays must be at most 15 times logIntervalSeconds, or a database \
+              would have too many backups to restore; lower the one or raise the other"))]
 pub struct BackupPolicy {
     /// Object store for the backups. A change triggers a full backup to the new location; the old
     /// files are kept.

@@ -109,7 +109,8 @@ impl Reader for BackupReader {
                 self.reading.cancel();
                 self.reading.expire();
             }
-            let timeout = if is_steady { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
+            let may_wait = is_steady && observation.settled_primary().is_some();
+            let timeout = if may_wait { QUERY_WAIT_TIMEOUT } else { MINIMAL_WAIT_TIMEOUT };
             self.ask(&shared.kube, instances, observation, timeout).await;
         } else {
             *self = Self::default();

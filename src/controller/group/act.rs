@@ -287,6 +287,9 @@ impl Actor<'_> {
                 failures.applied(Some("the previous pod settings are not known yet".into()));
                 return None;
             }
+            if credentials.lacks_own_secret {
+                applied.forget_objects();
+            }
             applied.begin(self.shared, self.observation, spec.group());
             self.finish_applying(watch).await;
         }

@@ -132,6 +132,10 @@ impl Applied {
         let has_metadata = self.group.as_ref().is_some_and(|applied| {
             applied.pods.labels == pods.labels && applied.pods.annotations == pods.annotations
         });
+        // No watch shows that a name is free, so objects of a new spec are looked for.
+        if self.group.as_ref().is_some_and(|it| it.generation != observation.group.generation) {
+            self.forget_objects();
+        }
         // No watch shows a change of a Secret. Secrets are read as often as for their passwords.
         self.recent.retain(SECRET_READ_INTERVAL, |kind, name, version| {
             let namespace = &observation.group.namespace;

@@ -181,7 +181,6 @@ async fn connect(
         let watch = PrimaryWatch::new(shared, object, &instances, &state.probes);
         if state.credentials.finish_read(shared, watch.until_lost(shared, &instances)).await {
             state.applied.expire();
-            state.applied.forget_objects();
         }
     }
     let snapshot = Snapshot::new(&shared.stores, &group);

@@ -267,8 +267,8 @@ impl UpgradeActor<'_> {
         let attempt = self.attempt();
         match step {
             Action::Record(record) => {
-                super::finalizer::before(self.shared, self.object, record).await?;
                 self.state.object = None;
+                super::finalizer::before(self.shared, self.object, record).await?;
                 *self.object = kube.upgrade_record(self.object, record).await?;
                 self.state.object = Some((Instant::now(), self.object.clone()));
                 Ok(())

@@ -127,6 +127,7 @@ async fn object(
     if let Err(error) = finalizer::release(shared, &mut object, record).await {
         state.errors.failed(shared, &object, "removing its finalizer", &error);
     }
+    state.object.take_if(|(_, known)| finalizer::is_set(known) != finalizer::is_set(&object));
     if object.metadata.deletion_timestamp.is_some() && !finalizer::is_set(&object) {
         return Err(Undecided::Retry(UNDECIDED_RETRY_DELAY));
     }

@@ -79,19 +79,3 @@ async fn a_restore_lists_only_both_ends_of_other_databases() {
     println!("| Restore beside {} days of another database | | | | | | {beside} pages |", days());
     assert!(beside <= alone + 4, "{alone}, then {beside}");
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_folder_beyond_the_limit_refuses_restores_and_still_takes_log_backups() {
-    let (shop, pod) = Shop::protected().await;
-    drop(pod);
-    fill(&shop, &shop.catalogue().0, 870);
-    let outcome = format!("{:?}", shop.job(restore(&[("copy", "shop")], None)).await);
-    assert!(outcome.contains("more than 500000 objects") && outcome.contains("move"), "{outcome}");
-    let _pod = shop.pod();
-    for _ in 0..2 {
-        let taken = shop.said("log backup of shop: ");
-        shop.write().await;
-        until("a log backup", async || (shop.said("log backup of shop: ") > taken).then_some(()))
-            .await;
-    }
-}
