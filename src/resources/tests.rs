@@ -76,7 +76,7 @@ fn a_pod_has_time_to_hand_over_and_then_its_server_is_asked_to_stop() {
         "a script in front of it keeps SIGTERM to itself"
     );
     let hook = server["lifecycle"]["preStop"]["exec"]["command"][2].as_str().unwrap();
-    assert!(hook.contains("sleep 20") && hook.contains("else sleep 10"), "{hook}");
+    assert!(hook.contains("then sleep 10") && hook.contains("else sleep 20"), "{hook}");
     assert_eq!(pod["terminationGracePeriodSeconds"], 1_800);
 }
 

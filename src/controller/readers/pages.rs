@@ -16,6 +16,8 @@ use std::{collections::BTreeMap, time::Duration};
 const SECONDARY_PAGE_READ_INTERVAL: Duration = Duration::from_mins(5);
 /// How often every replica is asked while a switchover is due.
 const SWITCHOVER_PAGE_READ_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a replica is asked until it has answered once.
+const UNANSWERED_PAGE_READ_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct OfReplica {
@@ -52,6 +54,8 @@ impl Reader for DamagedPages {
             if is_switching {
                 let every = SWITCHOVER_PAGE_READ_INTERVAL;
                 own.answer.ask_and_wait(every, QUERY_WAIT_TIMEOUT, question).await;
+            } else if own.answer.get().is_none() {
+                own.answer.ask(UNANSWERED_PAGE_READ_INTERVAL, question).await;
             } else if is_clean && primary != Some(name) {
                 own.answer.ask(SECONDARY_PAGE_READ_INTERVAL, question).await;
             } else {
@@ -66,7 +70,8 @@ impl Reader for DamagedPages {
 async fn ask(instances: Instances, replica: ReplicaName) -> Option<Result<Pages, String>> {
     match instances.run(&replica, &query(pages::QUERY)).await {
         Ok(answer) => Some(pages::read(&answer)),
-        Err(error @ Error::Refused(_)) => Some(Err(error.to_string())),
+        // A login may be refused while its password changes. The probes report a lasting refusal.
+        Err(error @ Error::Refused(_)) if !error.is_login_refused() => Some(Err(error.to_string())),
         Err(_) => None,
     }
 }
