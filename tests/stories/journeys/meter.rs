@@ -12,7 +12,7 @@ use crate::{
         history::Line,
     },
 };
-use standin::instance::snapshot::Snapshot;
+use standin::server::Server;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -110,7 +110,7 @@ impl<'a> Meter<'a> {
         loop {
             for pod in self.stage.plane.api.all("pods", "shop") {
                 let name = pod["metadata"]["name"].as_str().unwrap();
-                let now = self.stage.host.server(name).map(|it| states(&it.instance.snapshot()));
+                let now = self.stage.host.server(name).map(|it| states(&it));
                 if known.insert(name.to_owned(), now.clone()).is_some_and(|before| before != now) {
                     self.stage.plane.history.note("meter", format!("{name} has changed"));
                 }
@@ -120,7 +120,8 @@ impl<'a> Meter<'a> {
     }
 }
 
-fn states(snapshot: &Snapshot) -> String {
+fn states(server: &Server) -> String {
+    let snapshot = server.instance.snapshot();
     let of_groups = snapshot.groups.values().map(|group| {
         let copies = group.databases.values().map(|database| {
             Vec::from_iter(database.local.iter().chain(database.remote.values()).map(|it| it.state))
@@ -129,7 +130,10 @@ fn states(snapshot: &Snapshot) -> String {
         (group.role, group.operational_state, group.connected, partners, Vec::from_iter(copies))
     });
     let of_databases = snapshot.databases.values().map(|database| database.state);
-    format!("{:?}", (Vec::from_iter(of_groups), Vec::from_iter(of_databases)))
+    format!(
+        "{:?}",
+        (server.is_in_upgrade(), Vec::from_iter(of_groups), Vec::from_iter(of_databases))
+    )
 }
 
 /// Quorate's pauses, the longest first, each with the act that ends it. A query ends no pause. Nor

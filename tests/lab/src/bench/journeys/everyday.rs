@@ -71,7 +71,8 @@ const JOURNEYS: &[(&str, &str)] = &[
         "`approve`, to the end",
         "q approve orders Start; awaits rollingupgrade/orders-v2 condition=Succeeded",
     ),
-    ("`retire --delete`", "q retire orders --delete"),
+    // Nothing is known about the volume that scaling has left behind.
+    ("`retire --delete`", "q retire orders --delete --accept 'I accept data loss on orders'"),
     ("Delete", "k delete ag --all; until_ has_pods 0"),
 ];
 

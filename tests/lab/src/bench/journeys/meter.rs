@@ -35,7 +35,7 @@ impl<'a> Meter<'a> {
         let row = format!("| {name} | {failed}{seconds:.2} | {kubernetes} | {store} |");
         self.progress.say(&row);
         if let Err(error) = &outcome {
-            self.progress.say(error.last_words());
+            self.progress.say(error.to_string());
         }
         self.rows.push(row);
         Ok(outcome.is_ok())
