@@ -73,6 +73,10 @@ impl Reader for FreeSpace {
             let last = reader.get().cloned().unwrap_or_default();
             let interval =
                 if is_suspended && !last.is_of_suspended { Duration::ZERO } else { interval };
+            // One failure must not last until the status reports it.
+            let has_failed = is_primary && last.error.is_some();
+            let interval =
+                if has_failed { interval.min(AWAITED_SPACE_READ_INTERVAL) } else { interval };
             let asked = SpaceQuestions {
                 is_suspended,
                 is_primary,

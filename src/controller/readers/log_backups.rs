@@ -10,19 +10,27 @@ use crate::{
     model::{DatabaseName, ReplicaName},
     sql::{Batch, Error, probe, space, statement::discarded_log},
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
+
+/// A read that has failed once is repeated before the status would report it as a lasting failure.
+const FAILED_READ_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub struct LogBackups {
     /// As a primary reported them last.
     known: Option<BTreeMap<DatabaseName, LogBackup>>,
     answer: Background<Result<BTreeMap<DatabaseName, LogBackup>, String>>,
+    has_failed: bool,
 }
 
 impl LogBackups {
     /// A log was discarded, or may have been.
     pub fn forget(&mut self) {
         *self = Self::default();
+    }
+
+    fn interval(&self) -> Duration {
+        if self.has_failed { FAILED_READ_RETRY_DELAY } else { ROUTINE_READ_INTERVAL }
     }
 }
 
@@ -49,7 +57,7 @@ async fn ask(
 
 impl Reader for LogBackups {
     fn is_due(&self) -> bool {
-        self.answer.is_due(ROUTINE_READ_INTERVAL)
+        self.answer.is_due(self.interval())
     }
 
     async fn read(&mut self, context: ReadContext<'_>) {
@@ -70,8 +78,9 @@ impl Reader for LogBackups {
                     let found = ask(&instances, &primary).await;
                     Some(found.map_err(|error| format!("{primary}: {error}")))
                 };
-                self.answer.ask_and_wait(ROUTINE_READ_INTERVAL, QUERY_WAIT_TIMEOUT, ask).await;
+                self.answer.ask_and_wait(self.interval(), QUERY_WAIT_TIMEOUT, ask).await;
                 if let Some(answer) = self.answer.take() {
+                    self.has_failed = answer.is_err();
                     failures.work(TITLE, answer.as_ref().err().cloned());
                     self.known = answer.ok().or(self.known.take());
                 }
