@@ -301,7 +301,7 @@ impl Actor<'_> {
         let urgent = watch.until_lost(self.shared, self.instances);
         if let Some(error) = applied.finish(self.observation, urgent).await {
             failures.applied(error);
-            let has_news = applied.take_secret_write() || credentials.lacks_own_secret;
+            let has_news = applied.take_news() || credentials.lacks_own_secret;
             if has_news && applied.refusal.is_none() {
                 credentials.expire_generated();
             }

@@ -45,6 +45,8 @@ pub struct Applied {
     /// Whether the objects have to be applied again, although the fingerprint is the same.
     is_expired: bool,
     running: Option<Housekeeping<ApplyAttempt>>,
+    /// Whether the last attempt had another fingerprint than the one before it.
+    was_new: bool,
     /// What the last attempts have read and written.
     recent: Arc<RecentObjects>,
 }
@@ -110,9 +112,9 @@ impl Applied {
         self.recent = Arc::default();
     }
 
-    /// Whether the last attempt may have changed a Secret.
-    pub fn take_secret_write(&self) -> bool {
-        self.recent.take_secret_write()
+    /// Whether the last attempt has applied a new spec, or may have changed a Secret.
+    pub fn take_news(&mut self) -> bool {
+        std::mem::take(&mut self.was_new) | self.recent.take_secret_write()
     }
 
     pub fn is_running(&self) -> bool {
@@ -190,6 +192,7 @@ impl Applied {
         if error.is_none() {
             self.group = spec;
         }
+        self.was_new = self.fingerprint != wanted;
         self.fingerprint = wanted;
         self.refusal = outcome.err().and_then(|error| refusal(observation, &error));
         Some(error)
