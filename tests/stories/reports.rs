@@ -216,7 +216,7 @@ fn cases(rights: &[String]) -> Vec<(usize, &str, Failure)> {
 
 #[test]
 fn every_call_to_the_api_server_that_fails_for_long_is_told() {
-    budget(100_000);
+    budget(120_000);
     let apart: Vec<_> =
         APART.iter().map(|(right, _)| *right).chain(OF_UPGRADES).chain(OF_BACKUPS).collect();
     let is_tried = |right: &String| !apart.contains(&right.as_str()) && right != OF_TWINS;

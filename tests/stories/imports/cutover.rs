@@ -172,7 +172,9 @@ async fn an_update_and_a_new_volume_do_not_end_the_following() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_disaster_all_replicas_are_restored_at_once_and_none_is_seeded() {
-    let (stage, _bucket) = protected(recovery::setup(5708)).await;
+    // A restore that ends before a replica has joined the group does not wait for that replica.
+    let setup = recovery::setup(5708).switch(|it| it.restores_take = (seconds(8), seconds(8)));
+    let (stage, _bucket) = protected(setup).await;
     let (moment, rows) = recovery::write(&stage, 1).await;
     recovery::write(&stage, 2).await;
     stage.pass(seconds(60)).await;
