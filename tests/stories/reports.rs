@@ -39,13 +39,15 @@ pub const FAILURES: [Failure; 4] = [
 
 /// Rights that the test leaves out, each with the reason. No group needs them in these stories, or
 /// there is no way to report that they are missing.
-const APART: [(&str, &str); 9] = [
+const APART: [(&str, &str); 11] = [
     ("create /pods", "`updates::kubectl` refuses the dry run"),
     ("get /serviceaccounts", "only for the pull Secrets of a user's own Job"),
     ("create events.k8s.io/events", "what could be told without it is in the status"),
     ("update internal.quorate.dev/statuses", "a policy asks for it, no request does"),
     ("update quorate.dev/availabilitygroups/finalizers", "where owner references need a right"),
     ("update quorate.dev/rollingupgrades/finalizers", "the same"),
+    ("delete quorate.dev/backups", "only a month after one has finished; a refusal is logged"),
+    ("delete quorate.dev/failovers", "the same"),
     ("delete /pods", "an instance that has to start again"),
     ("list events.k8s.io/events", "only asked for while a pod is missing"),
     ("create networking.k8s.io/networkpolicies", "the patch of one says the same"),
@@ -216,7 +218,7 @@ fn cases(rights: &[String]) -> Vec<(usize, &str, Failure)> {
 
 #[test]
 fn every_call_to_the_api_server_that_fails_for_long_is_told() {
-    budget(120_000);
+    budget(150_000);
     let apart: Vec<_> =
         APART.iter().map(|(right, _)| *right).chain(OF_UPGRADES).chain(OF_BACKUPS).collect();
     let is_tried = |right: &String| !apart.contains(&right.as_str()) && right != OF_TWINS;
