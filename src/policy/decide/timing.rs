@@ -9,6 +9,8 @@ pub const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub const VOTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often it probes a group that is healthy, or that waits for something.
 pub const STEADY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A new primary with little redo has its databases online within this time after its election.
+pub const QUICK_RECOVERY_PERIOD: Duration = Duration::from_secs(10);
 /// A container usually starts within this time, if its image was pulled before.
 pub const CONTAINER_START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often it probes the voters after the primary became silent. The primary is suspected once

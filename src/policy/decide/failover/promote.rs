@@ -30,10 +30,16 @@ const FIRST_GUARD_ERROR: i32 = 50_000;
 pub fn elected(view: &View<'_>, candidate: &ReplicaName, number: Option<SequenceNumber>) -> Plan {
     let Some(facts) = view.facts(candidate) else { return silent(view, candidate) };
     let Some(group) = &facts.group else {
-        return match view.record.bootstrapping {
-            true => bootstrap::first_steps(view),
-            false => given_up(view, &format!("{candidate} was elected but has a new volume")),
-        };
+        if view.record.bootstrapping {
+            return bootstrap::first_steps(view);
+        }
+        // A new volume would not know this election.
+        let has_voted = facts.stored.epoch == view.record.epoch;
+        if has_voted && view.observation.election_age < ROLE_CHANGE_TIMEOUT {
+            return promoting(view, &format!("waiting for {candidate} to list the group again"));
+        }
+        let why = if has_voted { "does not list the group" } else { "has a new volume" };
+        return given_up(view, &format!("{candidate} was elected but {why}"));
     };
     if group.role == Role::Primary {
         return settle(view);

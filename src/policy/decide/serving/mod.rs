@@ -12,7 +12,7 @@ use super::{
     managed,
     part::{Addition, Concern, Finding, PartPlan, Wave},
     rollout::update,
-    timing::{BUSY_POLL_INTERVAL, STEADY_POLL_INTERVAL},
+    timing::{BUSY_POLL_INTERVAL, QUICK_RECOVERY_PERIOD, STEADY_POLL_INTERVAL},
     twin,
 };
 use crate::model::Message;
@@ -42,6 +42,9 @@ pub fn maintain(view: &View<'_>) -> Plan {
         || work.iter().any(|steps| !steps.is_empty())
         || managed::is_busy(view.observation);
     let (reason, message) = condition(all.waits);
+    // Writers wait for the secondaries, which can follow once the new primary has recovered.
+    let is_working = is_working
+        || reason == Reason::NotOnline && view.observation.election_age < QUICK_RECOVERY_PERIOD;
     let plan = Plan::new(reason, message).waves(waves(all.chain));
     let plan = work.into_iter().fold(plan, Plan::in_lanes).in_lanes(all.retries);
     let plan = plan
