@@ -443,7 +443,7 @@ impl Session {
             cells += columns + 1;
             let fits = self.wire.lock().hold(BYTES_PER_CELL * (columns + 1));
             if columns > MAX_COLUMNS || cells > MAX_CELLS || !fits {
-                return Err(Error::Lost("the answer is too large".into()));
+                return Err(Error::Lost(error::TOO_LARGE.into()));
             }
             match (item, sets.last_mut()) {
                 (QueryItem::Metadata(_), _) | (_, None) => sets.push(Vec::new()),

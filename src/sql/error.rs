@@ -34,6 +34,9 @@ pub struct Refusal {
     pub statement: Option<String>,
 }
 
+/// Why the operator stops reading an answer. The driver passes it on as text only.
+pub(super) const TOO_LARGE: &str = "the answer is too large";
+
 /// Longest message of an instance that is reported, in characters.
 const MAX_MESSAGE_LENGTH: usize = 500;
 
@@ -144,6 +147,11 @@ impl Error {
     /// Whether the operator has rejected the certificate of the instance.
     pub fn is_untrusted(&self) -> bool {
         matches!(self, Self::Untrusted(_))
+    }
+
+    /// Whether the operator has stopped reading an answer because of its size.
+    pub fn is_too_large(&self) -> bool {
+        matches!(self, Self::Lost(why) if why.contains(TOO_LARGE))
     }
 
     /// Whether the instance refuses every login because scripts upgrade its system databases.

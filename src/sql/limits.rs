@@ -126,7 +126,7 @@ impl AsyncRead for SharedStream {
                 limited.left = left;
                 Poll::Ready(Ok(()))
             }
-            None => Poll::Ready(Err(io::Error::other("the answer is too large"))),
+            None => Poll::Ready(Err(io::Error::other(super::error::TOO_LARGE))),
         }
     }
 }

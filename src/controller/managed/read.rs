@@ -3,11 +3,12 @@
 use crate::{
     controller::connect::instances::Instances,
     model::{
-        ReplicaName,
+        Message, ReplicaName,
         managed::{FoundObjects, ObjectKind},
         passwords,
     },
     sql::{
+        Error,
         backup::contents,
         managed::{self, tables},
         statement::managed::aside,
@@ -21,8 +22,17 @@ pub async fn kind(
     kind: ObjectKind,
     found: &mut FoundObjects,
 ) -> Result<(), String> {
-    let ask =
-        async |text| instances.run(replica, &aside(text)).await.map_err(|error| error.to_string());
+    let in_words = |error: Error| match kind {
+        ObjectKind::Logins | ObjectKind::Jobs if error.is_too_large() => Message::with_remedy(
+            "they are too many, or too large together",
+            format!(
+                "delete {kind} that you do not need, or set them to Ignore in spec.serverObjects"
+            ),
+        )
+        .to_string(),
+        _ => error.to_string(),
+    };
+    let ask = async |text| instances.run(replica, &aside(text)).await.map_err(in_words);
     managed::read(kind, &ask(managed::query(kind, &instances.group.name)).await?, found)?;
     if instances.group.managed.copies(kind) {
         let stored = if kind == ObjectKind::Jobs {

@@ -162,3 +162,24 @@ async fn a_primary_whose_msdb_was_replaced_gets_its_jobs_back() {
     assert_eq!(jobs_on(&stage, "orders-1").await, ["kept 0"]);
     assert!(stage.events("ObjectOverwritten").concat().contains("msdb on orders-0"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn too_many_jobs_are_refused_with_a_remedy_and_logins_are_still_copied() {
+    crate::stage::budget(400_000);
+    let stage = ready(setup(5_649)).await;
+    // Each command is below the size at which a single job is left out.
+    let command = format!("PRINT 1; -- {}", "x".repeat(50_000));
+    for number in 0..50 {
+        let add = format!(
+            "EXEC msdb.dbo.sp_add_job @job_name = N'j{number}'; EXEC msdb.dbo.sp_add_jobstep \
+             @job_name = N'j{number}', @step_name = N'one', @command = N'{command}';"
+        );
+        run(&stage, "orders-0", &add).await;
+    }
+    run(&stage, "orders-0", &add_login("ann")).await;
+    stage.pass(seconds(40)).await;
+    let message = stage.message(OBJECTS);
+    stage.check(message.contains("too large") && message.contains("To fix: "), &message);
+    stage.check(stage.is_ready(), "the group is Ready");
+    assert!(gets_in(&stage, "orders-1", "ann", PASSWORD).await);
+}
