@@ -267,11 +267,14 @@ WHERE g.name = {group};"
     )
 }
 
-/// Reads the users of one database and their roles. It runs inside that database and apart from the
-/// probe, because the database may be locked. The row of `public` proves that the catalog could be
-/// read.
+/// Reads the users of one database and their roles. It runs apart from the probe, because the
+/// database may be locked. The session stays in that database.
+pub fn users_batch(database: &DatabaseName) -> String {
+    format!("SET LOCK_TIMEOUT 500;\nUSE {};\n{USERS}", database.quoted())
+}
+
+/// The row of `public` proves that the catalog could be read.
 pub const USERS: &str = "\
-SET LOCK_TIMEOUT 500;
 SELECT u.name, u.sid, r.name AS role
 FROM sys.database_principals AS u
 LEFT JOIN sys.database_role_members AS m ON m.member_principal_id = u.principal_id

@@ -14,14 +14,14 @@ use crate::{
         observation::{DatabaseUser, Probe},
     },
     model::{DatabaseName, ReplicaName, name::is_same},
-    sql::{Batch, probe},
+    sql::{Error, probe},
 };
-use futures::{StreamExt as _, stream};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 const TITLE: &str = "reading its database users";
-/// Each database needs a login of its own.
-const MAX_OPEN_READS: usize = 4;
 
 struct FoundUsers {
     primary: ReplicaName,
@@ -97,17 +97,20 @@ async fn ask(
     primary: ReplicaName,
     databases: BTreeSet<DatabaseName>,
 ) -> FoundUsers {
+    // One login serves all databases. The connection closes afterwards, because a session in a
+    // database would prevent users from dropping or restoring that database.
+    let instances = Instances { servers: Arc::new(instances.servers.separate()), ..instances };
     let mut by_database = BTreeMap::new();
     let mut error = None;
-    let reads = Vec::from_iter(databases.iter().map(async |database| {
-        let batch = Batch { database: Some(database.clone()), ..query(probe::USERS) };
-        (database, instances.run(&primary, &batch).await)
-    }));
-    for (database, answer) in stream::iter(reads).buffered(MAX_OPEN_READS).collect::<Vec<_>>().await
-    {
+    for database in &databases {
+        let answer = instances.run(&primary, &query(probe::users_batch(database))).await;
+        let is_unreachable = matches!(answer, Err(Error::Retry(_) | Error::Untrusted(_)));
         match answer.and_then(|answer| probe::read_users(&answer)) {
             Ok(users) => drop(by_database.insert(database.clone(), users)),
             Err(why) => error = Some(format!("{database} on {primary}: {why}")),
+        }
+        if is_unreachable {
+            break;
         }
     }
     FoundUsers { primary, asked: databases, by_database, error }

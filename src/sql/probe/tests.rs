@@ -24,8 +24,9 @@ fn what_elections_need_is_asked_first() {
 
 #[test]
 fn users_and_log_backups_are_asked_apart() {
+    let users = users_batch(&DatabaseName::new("o'rd]ers").unwrap());
     insta::assert_snapshot!(format!(
-        "-- inside a database\n{USERS}\n-- in master\n{LOG_BACKUPS}\n{VOLUME}\n{REPORTS}\nSELECT \
+        "{users}\n-- in master\n{LOG_BACKUPS}\n{VOLUME}\n{REPORTS}\nSELECT \
          p.name FROM sys.server_principals AS p WHERE {IS_COMPLETE};"
     ));
 }
