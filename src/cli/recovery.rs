@@ -33,10 +33,12 @@ use k8s_openapi::{
 use kube::ResourceExt as _;
 use serde_json::json;
 use std::{ops::ControlFlow, time::Duration};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-/// How often the commands ask how far the work is.
-const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The shortest and the longest pause before the commands ask again how far the work is. Between
+/// the two, a pause is a twentieth of the time so far.
+const PROGRESS_POLL_INTERVALS: (Duration, Duration) =
+    (Duration::from_millis(250), Duration::from_secs(2));
 /// This machine's clock may be so far behind that of the cluster.
 const CLOCK_MARGIN: SignedDuration = SignedDuration::from_mins(1);
 
@@ -78,8 +80,10 @@ async fn follow<K: Kind>(
     check: impl Fn(K) -> ControlFlow<Result<String, String>, String>,
 ) -> Result<String, String> {
     let mut last = String::new();
+    let began = Instant::now();
     loop {
-        sleep(PROGRESS_POLL_INTERVAL).await;
+        let (shortest, longest) = PROGRESS_POLL_INTERVALS;
+        sleep((began.elapsed() / 20).clamp(shortest, longest)).await;
         let message = match session.get(name).await.map(|found| found.map(&check)) {
             Ok(None) => return Err(format!("{name} was deleted before completion")),
             Ok(Some(ControlFlow::Break(answer))) => return answer,
