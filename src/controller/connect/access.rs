@@ -93,7 +93,7 @@ pub fn odd_passwords(access: &Access) -> Vec<String> {
 }
 
 /// What the operator has read from the Secrets of a group.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Read {
     /// `None`: the operator cannot log in with them.
     pub access: Option<Access>,
@@ -211,14 +211,9 @@ impl Read {
     }
 }
 
-/// Reads the Secrets of a group. `known` is what this process has read before.
-pub async fn read(
-    kube: &Kube,
-    group: &Group,
-    secrets: &LoginSecrets,
-    known: Option<&Access>,
-    wall: Timestamp,
-) -> Read {
+/// Reads the Secrets with which the operator logs in, which is all that an election needs. `known`
+/// is what this process has read before.
+pub async fn read_own(kube: &Kube, group: &Group, known: Option<&Access>, wall: Timestamp) -> Read {
     let mut read = Read::default();
     let password = |secret: &Data, key: &str| text(secret, key).map(Secret::new);
     let operator = resources::operator_secret_name(group.name.as_str());
@@ -244,24 +239,6 @@ pub async fn read(
         }
     };
     let trust = read.trust(kube, group, earlier.clone(), wall).await;
-    let mut version = format!("sa {}; operator {ours_at}", with_key(&sa_at, sa_key));
-    let mut logins = BTreeMap::new();
-    let resource_version =
-        |login: &str, at: &str| Some((login.to_owned(), at.split_once('/')?.1.to_owned()));
-    let mut password_versions = BTreeMap::from_iter(resource_version("sa", &sa_at));
-    let names = group.logins.iter().map(|login| &login.password_secret.0).collect();
-    let found = in_round(kube, group, secrets, names).await;
-    for (login, found) in group.logins.iter().zip(found) {
-        let (name, key) = &login.password_secret;
-        let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
-        let Ok((secret, at)) = read.note(name, &[key], needed_by.as_deref(), found) else {
-            secrets.forget(name);
-            continue;
-        };
-        logins.extend(password(&secret, key).map(|password| (login.name.clone(), password)));
-        version.push_str(&format!("; {} {}", entry_name(login.name.as_str()), with_key(&at, key)));
-        password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
-    }
     if let (Some(authorities), Some(look), Some(act)) =
         (trust.present(), password(&ours, "look"), password(&ours, "act"))
     {
@@ -275,12 +252,36 @@ pub async fn read(
             own,
             replaced_for: text(&ours, resources::REPLACED_FOR),
             sa,
-            logins,
-            version,
-            password_versions,
+            logins: BTreeMap::new(),
+            version: format!("sa {}; operator {ours_at}", with_key(&sa_at, sa_key)),
+            password_versions: BTreeMap::from_iter(resource_version("sa", &sa_at)),
         });
     }
     read
+}
+
+/// Adds the passwords of the spec's logins.
+pub async fn add_logins(kube: &Kube, group: &Group, secrets: &LoginSecrets, read: &mut Read) {
+    let names = group.logins.iter().map(|login| &login.password_secret.0).collect();
+    let found = in_round(kube, group, secrets, names).await;
+    for (login, found) in group.logins.iter().zip(found) {
+        let (name, key) = &login.password_secret;
+        let needed_by = (login.name.as_str() != LOGIN).then(|| format!("login {}", login.name));
+        let Ok((secret, at)) = read.note(name, &[key], needed_by.as_deref(), found) else {
+            secrets.forget(name);
+            continue;
+        };
+        let Some(Access { logins, version, password_versions, .. }) = &mut read.access else {
+            return;
+        };
+        logins.extend(text(&secret, key).map(|text| (login.name.clone(), Secret::new(text))));
+        version.push_str(&format!("; {} {}", entry_name(login.name.as_str()), with_key(&at, key)));
+        password_versions.extend(needed_by.and(resource_version(login.name.as_str(), &at)));
+    }
+}
+
+fn resource_version(login: &str, version: &str) -> Option<(String, String)> {
+    Some((login.to_owned(), version.split_once('/')?.1.to_owned()))
 }
 
 /// Another key of the same Secret is another password. The usual key is left out, as in format 2.

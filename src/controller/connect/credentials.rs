@@ -24,7 +24,7 @@ use crate::{
 };
 use futures::future::{OptionFuture, join};
 use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
-use tokio::time::Instant;
+use tokio::{sync::oneshot, time::Instant};
 
 /// How often the operator reads the Secrets while something is wrong with them.
 const WRONG_SECRET_READ_INTERVAL: Duration = Duration::from_secs(5);
@@ -48,6 +48,8 @@ pub enum Urgency {
 struct PendingRead {
     /// `None`: the Secrets that the spec names are unchanged, and the others were not due.
     work: Housekeeping<Option<Read>>,
+    /// Its first part, without the Secrets of the logins.
+    own: Option<oneshot::Receiver<Read>>,
     group: Arc<Group>,
     /// Whether it follows a change, and not the passing of time.
     was_expired: bool,
@@ -138,16 +140,33 @@ impl Credentials {
         let (kube, wall) = (shared.kube.clone(), shared.wall());
         let (spec, secrets, known) =
             (group.clone(), self.login_secrets.clone(), self.access.clone());
+        let (send_own, own) = oneshot::channel();
         let work = Housekeeping::spawn(async move {
             if let Some(named) = named
                 && are_unchanged(&kube, &spec, &secrets, &named).await
             {
                 return None;
             }
-            Some(access::read(&kube, &spec, &secrets, known.as_deref(), wall).await)
+            let mut read = access::read_own(&kube, &spec, known.as_deref(), wall).await;
+            if read.access.is_some() {
+                let _ = send_own.send(read.clone());
+                access::add_logins(&kube, &spec, &secrets, &mut read).await;
+            }
+            Some(read)
         });
+        let own = self.access.is_none().then_some(own);
         self.reading =
-            Some(PendingRead { work, group: group.clone(), was_expired: read.is_none() });
+            Some(PendingRead { work, own, group: group.clone(), was_expired: read.is_none() });
+    }
+
+    /// A process that cannot log in yet waits for the first part of the read. It can then elect
+    /// while the Secrets of the logins are still being read.
+    pub async fn await_own_passwords(&mut self) {
+        let own = self.reading.as_mut().and_then(|reading| reading.own.take());
+        if let Some(Ok(read)) = OptionFuture::from(own).await {
+            self.access = read.access.map(Arc::new);
+            self.is_history_stored = read.is_history_stored;
+        }
     }
 
     /// Takes the read that has begun, unless `urgent` ends first. Returns whether a Secret that

@@ -285,9 +285,10 @@ impl SecretWriter {
         else {
             return Ok(());
         };
+        let former = self.former_secret(login).await;
         let _permit = self.secrets.calls.acquire().await;
         let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
-        let former = if live.is_none() { self.former_secret(login).await? } else { None };
+        let former = if live.is_none() { former? } else { None };
         let password = former.as_ref().and_then(connection::password_in_strings);
         let database = self.database(login, secret, live.as_ref().or(former.as_ref()));
         let secret = &ConnectionSecret { database, ..secret.clone() };
@@ -347,7 +348,7 @@ impl SecretWriter {
     /// The connection Secret that this login had under another name.
     async fn former_secret(&self, login: &Login) -> Result<Option<Secret>, Error> {
         for name in &self.former {
-            let live = self.kube.get::<Secret>(&self.group.namespace, name).await?;
+            let live = self.secrets.get(&self.kube, &self.group.namespace, name).await?;
             let is_own = |live: &Secret| {
                 live.labels().get(GROUP).is_some_and(|owner| owner == self.group.name.as_str())
                     && text_of(live, connection::USERNAME) == Some(login.name.as_str())

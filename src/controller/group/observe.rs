@@ -176,6 +176,7 @@ async fn connect(
     };
     state.credentials.begin_read(shared, &group, urgency);
     if state.credentials.is_reading() {
+        state.credentials.await_own_passwords().await;
         let snapshot = Snapshot::new(&shared.stores, &group);
         let instances = state.credentials.instances(shared, &group, &snapshot);
         let watch = PrimaryWatch::new(shared, object, &instances, &state.probes);

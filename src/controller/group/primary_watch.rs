@@ -10,6 +10,7 @@ use crate::{
             probes::{PROBE_WAIT_TIMEOUT, Probes},
         },
         shared::Shared,
+        watch::snapshot::Snapshot,
     },
     model::ReplicaName,
     sql::probe,
@@ -24,7 +25,7 @@ pub enum PrimaryWatch {
     /// The group is new or hibernates, or the operator cannot log in. Nobody waits for an election.
     NoClients,
     Serves(ReplicaName),
-    /// The primary does not serve, or a replica is about to stop.
+    /// The primary does not serve, a failover is requested, or a replica is about to stop.
     Lost,
 }
 
@@ -44,7 +45,7 @@ impl PrimaryWatch {
             Some(record)
                 if record.is_settled()
                     && probes.serves(Some(&record))
-                    && !is_stopping(shared, instances) =>
+                    && !is_role_moving(shared, instances) =>
             {
                 Self::Serves(record.primary().clone())
             }
@@ -67,16 +68,18 @@ impl PrimaryWatch {
         let batch = query(probe::watch_batch(&instances.group.name));
         while let Ok(Ok(answer)) = timeout(PROBE_WAIT_TIMEOUT, instances.run(primary, &batch)).await
             && answer.iter().any(|rows| !rows.is_empty())
-            && !is_stopping(shared, instances)
+            && !is_role_moving(shared, instances)
         {
             sleep(PRIMARY_POLL_INTERVAL).await;
         }
     }
 }
 
-/// A pod that is deleted leaves only seconds for a switchover, or to suspend its copies.
-fn is_stopping(shared: &Shared, instances: &Instances) -> bool {
-    let group = &instances.group;
-    let pod = |name: &ReplicaName| shared.stores.pods.get(&group.namespace, name.as_str());
-    group.replicas.keys().filter_map(pod).any(|pod| pod.facts.deleting)
+/// Whether a user has asked for a failover, or a pod is being deleted. The latter leaves only
+/// seconds for a switchover, or to suspend the pod's copies.
+fn is_role_moving(shared: &Shared, instances: &Instances) -> bool {
+    let snapshot = Snapshot::new(&shared.stores, &instances.group);
+    let pod = |name| snapshot.pods.get(name);
+    snapshot.request.is_some()
+        || instances.group.replicas.keys().filter_map(pod).any(|pod| pod.facts.deleting)
 }

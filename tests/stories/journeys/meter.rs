@@ -1,7 +1,8 @@
 //! Counts what a journey costs, on the simulated clock.
 //!
 //! Quorate's own waiting is the sum of the pauses in which nothing happens, and which Quorate ends.
-//! The rest of the time is the floor. The sum is an upper bound: a pod may be starting meanwhile.
+//! The rest of the time is the floor. The sum is an estimate: it counts a pause during which a pod
+//! is starting, and misses one that another event interrupts.
 
 use crate::{
     stage::Stage,
