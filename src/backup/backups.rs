@@ -2,7 +2,7 @@
 //! may be a million objects.
 
 use super::{
-    ends,
+    ends::{self, is_of_full_backup},
     error::{BackupError, BackupResult},
     line::{Withheld, read_records},
     pod::BackupPod,
@@ -22,6 +22,7 @@ use crate::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -29,7 +30,7 @@ use std::{
 /// the Job has failed.
 const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// No spec may keep so many, so such a folder has lacked its retention for years.
+/// The limit where the memory is unknown, as on a user's machine. No spec may keep so many.
 const MAX_FOLDER_OBJECTS: usize = 3_000_000;
 
 pub(super) struct Backups<'a> {
@@ -40,6 +41,8 @@ pub(super) struct Backups<'a> {
     outline: Vec<StoredObject>,
     pub lines: Lines,
     withheld: Withheld,
+    /// The groups that [`Self::of_group`] has listed.
+    others: parking_lot::Mutex<BTreeMap<GroupName, Arc<Self>>>,
 }
 
 fn folder(name: &str) -> &str {
@@ -66,21 +69,21 @@ async fn outline_of(
     Ok(outline)
 }
 
-async fn whole_folder(pod: &BackupPod, path: &str) -> BackupResult<Vec<StoredObject>> {
-    let listed = pod.bucket()?.list_after(path, None, MAX_FOLDER_OBJECTS + 1).await;
-    let objects = pod.map_store_error(listed)?;
-    if objects.len() > MAX_FOLDER_OBJECTS {
+/// The objects of a folder. `held` objects of the same database are in memory already.
+async fn whole_folder(pod: &BackupPod, path: &str, held: usize) -> BackupResult<Vec<StoredObject>> {
+    let limit = pod.order.max_objects.unwrap_or(MAX_FOLDER_OBJECTS);
+    let room = limit.saturating_sub(held);
+    let objects = pod.map_store_error(pod.bucket()?.list_after(path, None, room + 1).await)?;
+    if objects.len() > room {
         return Err(BackupError::with_remedy(
             BackupFault::Unsupported,
-            format!("folder {path} has more than {MAX_FOLDER_OBJECTS} objects"),
-            "move its oldest objects, up to a full backup, out of the group's folder",
+            format!("the database has more than {limit} objects in the store, as in {path}"),
+            "give spec.backup the retentionDays and logIntervalSeconds with which they were \
+             written, so that the Job gets more memory, or move the oldest objects, up to a full \
+             backup, out of the group's folder",
         ));
     }
     Ok(objects)
-}
-
-fn is_of_full_backup(object: &StoredObject) -> bool {
-    object.name.contains("Z-full-")
 }
 
 impl<'a> Backups<'a> {
@@ -102,7 +105,19 @@ impl<'a> Backups<'a> {
         let outline = ends::together(listings).await?.concat();
         let mut lines = lines.into_inner();
         let withheld = read_records(pod, group, &mut lines).await?;
-        Ok(Self { pod, group: group.clone(), outline, lines, withheld })
+        Ok(Self { pod, group: group.clone(), outline, lines, withheld, others: Default::default() })
+    }
+
+    /// The backups of another group in the same store. They are listed once, however many
+    /// databases are restored from them.
+    pub async fn of_group(&self, group: &GroupName) -> BackupResult<Arc<Self>> {
+        let known = self.others.lock().get(group).cloned();
+        if let Some(known) = known {
+            return Ok(known);
+        }
+        let listed = Arc::new(Self::open(self.pod, group).await?);
+        self.others.lock().insert(group.clone(), listed.clone());
+        Ok(listed)
     }
 
     /// The backup lines that a restore reads. See [`Lines::history`].
@@ -165,7 +180,8 @@ impl<'a> Backups<'a> {
             own.iter().map(|object| folder(&object.name)).filter(is_read).collect();
         for folder in folders {
             let path = format!("{}/{folder}", self.group);
-            for object in self.pod.retry(|| whole_folder(self.pod, &path)).await? {
+            let held = objects.len();
+            for object in self.pod.retry(|| whole_folder(self.pod, &path, held)).await? {
                 objects.push(StoredObject { name: format!("{folder}/{}", object.name), ..object });
             }
         }

@@ -12,9 +12,10 @@ use crate::{
     sql::backup::url::url,
 };
 use jiff::Timestamp;
+use std::sync::Arc;
 
 pub(super) struct EarlierVersion<'a> {
-    pub backups: Backups<'a>,
+    pub backups: Arc<Backups<'a>>,
     /// Its lines up to the switch.
     pub history: History,
     pub namespace: String,
@@ -33,7 +34,7 @@ pub(super) async fn list<'a>(
     while let Some((namespace, Predecessor { group, until })) =
         next.filter(|(_, earlier)| all.last().is_none_or(|later| earlier.until < later.until))
     {
-        let backups = Backups::open(own.pod, &group).await?;
+        let backups = own.of_group(&group).await?;
         let history = backups.lines.before(&namespace, until);
         next = backups.lines.predecessor(&history);
         all.push(EarlierVersion { backups, history, namespace, until });
@@ -45,7 +46,7 @@ pub(super) async fn list<'a>(
 pub(super) async fn with_line<'a>(
     own: &Backups<'a>,
     line: Option<&str>,
-) -> BackupResult<Option<Backups<'a>>> {
+) -> BackupResult<Option<Arc<Backups<'a>>>> {
     let Some(line) = line.filter(|line| own.lines.get(line).is_none()) else { return Ok(None) };
     let Ok(history) = own.history(None, false) else { return Ok(None) };
     let mut all = list(own, &history).await?.into_iter().map(|version| version.backups);

@@ -40,6 +40,7 @@ pub async fn restore_script(
         keeps_credential: false,
         predecessor: None,
         saves: Vec::new(),
+        max_objects: None,
     };
     let pod = BackupPod::new(order, world);
     script(&pod, databases).await.map_err(|error| error.problem(BackupFault::RestoreFailed))
@@ -55,7 +56,7 @@ async fn script(
     let mut read = BTreeSet::new();
     for (name, source) in databases {
         let of_predecessor = predecessors::with_line(&backups, source.line.as_deref()).await?;
-        let backups = of_predecessor.as_ref().unwrap_or(&backups);
+        let backups = of_predecessor.as_deref().unwrap_or(&backups);
         let history = backups.history(source.line.as_deref(), false)?;
         let archive = backups.of(source, &history).await?;
         let chain = predecessors::find_chain(backups, &history, archive, source).await?;

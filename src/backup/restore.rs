@@ -196,13 +196,13 @@ impl<'a> RestoreWork<'a> {
             for (index, next) in sources.iter().enumerate() {
                 source = next;
                 of_predecessor = predecessors::with_line(backups, source.line.as_deref()).await?;
-                let backups = of_predecessor.as_ref().unwrap_or(backups);
+                let backups = of_predecessor.as_deref().unwrap_or(backups);
                 history = backups.history(source.line.as_deref(), order.or_create && index == 0)?;
                 if backups.outline(&history).has(&source.database, source.moment) {
                     break;
                 }
             }
-            let backups = of_predecessor.as_ref().unwrap_or(backups);
+            let backups = of_predecessor.as_deref().unwrap_or(backups);
             let archive = backups.of(source, &history).await?;
             let logs =
                 copies.get(name).and_then(|copy| archive.after(&source.database, copy.redo?));

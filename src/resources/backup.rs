@@ -196,6 +196,7 @@ fn order(group: &Group, store: &Store, task: &PodTask) -> (PodOrder, Value) {
         certificates: group.managed.certificates.clone(),
         encrypts_with: group.managed.backup_certificate.clone(),
         saves: group.managed.copied.keys().copied().collect(),
+        max_objects: (!matches!(task, PodTask::Stream(_))).then(|| max_objects(group)),
         keeps_credential: own_store.is_some_and(|own| own.shares_credential_with(store)),
         predecessor: group.stage_of.as_ref().map(|stage_of| PredecessorOrder {
             group: stage_of.group.clone(),
@@ -219,6 +220,9 @@ pub(super) fn in_own_namespace(order: &str, group: &Group) -> String {
     order.replace(&end_of_host(&group.namespace), &end_of_host(OWN_NAMESPACE))
 }
 
+/// What the program needs beside its list of the backups.
+const PROGRAM_MEMORY_MIB: u64 = 64;
+
 /// The limit of a container that holds every receipt: 1 KiB for each, twice the estimate of
 /// docs/design/backup.md. It moves in large steps, because a change restarts the pod.
 fn memory_mib(group: &Group) -> u64 {
@@ -227,7 +231,12 @@ fn memory_mib(group: &Group) -> u64 {
         let seconds = (u64::from(backup.policy.retention_days) + 8) * 24 * 3_600;
         seconds / backup.policy.log_interval.as_secs().max(1) * group.databases.len().max(1) as u64
     });
-    (64 + receipts / 1_024).next_multiple_of(512)
+    (PROGRAM_MEMORY_MIB + receipts / 1_024).next_multiple_of(512)
+}
+
+/// A log backup is two objects: its file and its receipt.
+fn max_objects(group: &Group) -> usize {
+    (memory_mib(group) - PROGRAM_MEMORY_MIB) as usize * 1_024 * 2
 }
 
 /// The data goes between SQL Server and the store. The container only holds the list of the

@@ -33,8 +33,8 @@ pub(in crate::backup) struct Contents {
     pub result: RestoredContents,
 }
 
-struct ContentsReader<'a> {
-    backups: &'a Backups<'a>,
+struct ContentsReader<'a, 'pod> {
+    backups: &'a Backups<'pod>,
     files: Vec<ContentsFile>,
     history: History,
     moment: Option<Timestamp>,
@@ -155,7 +155,7 @@ pub(in crate::backup) async fn newest_objects(
     reader.objects().await.map(Some)
 }
 
-impl ContentsReader<'_> {
+impl ContentsReader<'_, '_> {
     /// A Secret that comes late must not cost the logins, so the Job waits for each listed one.
     async fn objects(self) -> BackupResult<Result<SavedObjects, String>> {
         let pod = self.backups.pod;

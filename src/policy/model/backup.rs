@@ -137,6 +137,9 @@ pub struct PodOrder {
     /// The kinds of server objects that the backup pod copies into the store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saves: Vec<ObjectKind>,
+    /// How many objects of one database's folder fit into the memory of a Job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_objects: Option<usize>,
 }
 
 /// The group that had the users before an upgrade.

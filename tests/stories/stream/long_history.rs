@@ -4,7 +4,7 @@ use super::{shop::*, site::*};
 use jiff::SignedDuration;
 use quorate::{
     decide::backup::receipt::{Files, Receipt},
-    model::backup::{BackupKind, PodTask},
+    model::backup::{BackupFault, BackupKind, PodOrder, PodTask},
 };
 
 /// Six days for each ten databases of the benchmark.
@@ -14,8 +14,13 @@ fn days() -> i64 {
 
 /// Gives a folder a full backup, and a manifest for every five minutes since.
 fn fill(shop: &Shop, folder: &str, days: i64) {
+    fill_until(shop, folder, days, 0);
+}
+
+/// The same for a folder that has got nothing in the last `idle_days`.
+fn fill_until(shop: &Shop, folder: &str, days: i64, idle_days: i64) {
     let full = shop.backups(BackupKind::Full).remove(0);
-    for number in 1..=days * 288 {
+    for number in 1 + idle_days * 288..=days * 288 {
         let at = full.began - SignedDuration::from_mins(5 * number);
         let is_oldest = number == days * 288;
         let kind = if is_oldest { BackupKind::Full } else { BackupKind::Log };
@@ -78,4 +83,20 @@ async fn a_restore_lists_only_both_ends_of_other_databases() {
     let beside = pages(&shop, restores("second")).await;
     println!("| Restore beside {} days of another database | | | | | | {beside} pages |", days());
     assert!(beside <= alone + 4, "{alone}, then {beside}");
+    fill_until(&shop, &shop.catalogue().0.replace("/shop-", "/dropped-"), 60, 3);
+    let beside_old = pages(&shop, restores("third")).await;
+    assert!(beside_old <= beside + 14, "{beside}, then {beside_old}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_refuses_a_folder_that_its_memory_would_not_hold_without_listing_all_of_it() {
+    let (shop, pod) = Shop::protected().await;
+    drop(pod);
+    fill(&shop, &shop.catalogue().0, 60);
+    let order = shop.order(restore(&[("copy", "shop")], None));
+    let job =
+        quorate::backup::run(PodOrder { max_objects: Some(2_000), ..order }, shop.world.clone());
+    let refused = async { failed(job.await, BackupFault::Unsupported, "more than 2000 objects") };
+    let listed = pages(&shop, refused).await;
+    assert!(listed < 20, "{listed} of 35 pages");
 }

@@ -175,6 +175,7 @@ impl Shop {
             encrypts_with: None,
             predecessor: None,
             saves: vec![],
+            max_objects: None,
             keeps_credential: !self.provider.is_s3(),
             group: GroupName::new("orders").unwrap(),
             owner: Some(Owner { namespace: "shop".into(), uid: "1".into() }),
