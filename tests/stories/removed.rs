@@ -66,12 +66,12 @@ async fn a_database_that_was_taken_out_stays_usable_and_comes_back_with_its_copi
     stage.pass(seconds(20)).await;
     assert!(stage.events("CopyDropped").is_empty());
     dba(&stage, "orders-0", &format!("BACKUP DATABASE [orders] TO DISK = N'NUL'; {ADD}")).await;
-    stage.until("Ready", seconds(45), Stage::is_ready).await;
+    stage.until("Ready", seconds(10), Stage::is_ready).await;
     assert_eq!(stage.events("CopyDropped").len(), 2);
     // A script does both between two passes.
     dba(&stage, "orders-0", &format!("{REMOVE} {ADD}")).await;
     stage.pass(seconds(5)).await;
-    stage.until("Ready", seconds(90), Stage::is_ready).await;
+    stage.until("Ready", seconds(10), Stage::is_ready).await;
     dba(&stage, "orders-0", "INSERT INTO orders.dbo.t VALUES (2);").await;
     let dropped = stage.events("CopyDropped");
     dba(&stage, "orders-2", "ALTER DATABASE [orders] SET HADR OFF;").await;

@@ -41,6 +41,11 @@ fn of_instance(step: &Step, answer: Result<Answer, Error>, state: &mut State) ->
     if matches!(step, Step::DiscardLog { .. }) {
         state.readers.log_backups.forget();
     }
+    // Writers may wait for the new copy.
+    if let (Step::DropOldCopy { replica, is_partial: false, .. }, Ok(())) = (step, &answer) {
+        state.timers.copy_dropped(replica);
+        state.in_flight.copy_dropped(replica);
+    }
     state.refusals.extend(state.failures.new_refusal(step, &answer));
     if let Step::Managed { replica, change, .. } = step {
         state.readers.managed.answered(replica, change, &answer);

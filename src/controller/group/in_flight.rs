@@ -125,6 +125,13 @@ impl InFlight {
         self.accepted.iter().map(|(step, _)| step)
     }
 
+    /// Lets a replica be seeded at once. The pauses after earlier seedings were about other copies.
+    pub fn copy_dropped(&mut self, of: &ReplicaName) {
+        let seeds = |step: &Step| matches!(step, Step::Join { replica, .. } | Step::SetSeeding { replica, .. } if replica == of);
+        self.accepted.retain(|(step, _)| !seeds(step));
+        self.repeats.forget(seeds);
+    }
+
     /// Keeps a plan step from being repeated until its `pause_after` has passed.
     pub fn delay_repetition(&mut self, step: &Step) {
         self.accepted.push((step.clone(), Instant::now()));

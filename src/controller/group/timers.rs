@@ -52,6 +52,12 @@ struct ReplicaTimers {
 }
 
 impl Timers {
+    /// The operator has dropped a copy of this replica, so the copy cannot come back by itself.
+    pub fn copy_dropped(&mut self, replica: &ReplicaName) {
+        self.replicas.entry(replica.clone()).or_default().incomplete =
+            Instant::now().checked_sub(INCOMPLETE_COPY_TIMEOUT);
+    }
+
     /// Adds to the observation how long each replica has been unreachable, rejoining the group, or
     /// without a synchronized copy of some database.
     pub fn time_replicas(&mut self, observation: &mut Observation, now: Instant) {

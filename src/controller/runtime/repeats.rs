@@ -48,6 +48,11 @@ impl<S: Executable> Repeats<S> {
         repeat.is_none_or(|repeat| repeat.last.elapsed() >= step.repetition().pause(repeat.tries))
     }
 
+    /// Makes these steps due at once.
+    pub fn forget(&mut self, is_meant: impl Fn(&S) -> bool) {
+        self.0.retain(|repeat| !is_meant(&repeat.step));
+    }
+
     /// Forgets the steps that a plan no longer has.
     pub fn retain(&mut self, is_planned: impl Fn(&S) -> bool) {
         self.0.retain_mut(|repeat| {
