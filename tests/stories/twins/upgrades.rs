@@ -246,9 +246,14 @@ fn an_upgrade_survives_crashes_of_both_operators_at_their_effects() {
                     // Leases and news are written and logins read all the time, whether the upgrade
                     // gets on or not.
                     effects.count_only(|it| {
-                        ![" leases ", "quorate_twin", ": SET LOCK_TIMEOUT 2000;"]
-                            .iter()
-                            .any(|text| it.contains(text))
+                        ![
+                            " leases ",
+                            "quorate_twin",
+                            ": SET LOCK_TIMEOUT 2000;",
+                            ": IF OBJECT_ID(N'master.dbo.quorate_objects') IS NOT NULL",
+                        ]
+                        .iter()
+                        .any(|text| it.contains(text))
                     });
                     effects.stop_at(effect, EDGES[deaths % 3]);
                     let is_over = |stage: &Stage| {

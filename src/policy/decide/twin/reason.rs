@@ -77,7 +77,7 @@ reasons! {
         "Leaves the distributed AG and databases unchanged.",
         "Resolve the reported conflict in card, spec, image or databases.";
     NoPrimary: Note [],
-        "This group has no primary to query.",
+        "This group has no primary, or the distributed AG is not read there yet.",
         "See `Ready`.",
         "See `Ready`.";
 }

@@ -100,7 +100,11 @@ fn follows(observation: &Observation, pair: Option<&Pair<'_>>) -> (Reason, Messa
         return (Reason::ChangingLeader, message.into());
     }
     if pair.own().is_none() {
-        return (Reason::NoPrimary, format!("{own} has no reachable primary").into());
+        let message = match pair.view.record.is_settled() && pair.view.primary_serves() {
+            true => format!("the distributed AG is not read yet on {}", pair.primary()),
+            false => format!("{own} has no reachable primary"),
+        };
+        return (Reason::NoPrimary, message.into());
     }
     if let Some(why) = super::objects::missing_certificate(pair).or_else(|| copies::lack_room(pair))
     {
