@@ -37,7 +37,8 @@ struct Model {
 }
 
 impl Model {
-    async fn answer(&self, sql: String) -> Vec<Output> {
+    async fn answer(&self, database: &str, sql: &str) -> Vec<Output> {
+        let (enter, sql) = (format!("USE [{database}]"), format!("{sql} -- {database}"));
         let mut session = self.session.lock().await;
         if let Some((_, known)) =
             self.answers.lock().unwrap().get(&sql).filter(|(at, _)| at.elapsed() < FRESH)
@@ -45,6 +46,7 @@ impl Model {
             return known.clone();
         }
         let mut answer = Vec::new();
+        session.batch(&enter, vec![], &mut drop).await;
         session.batch(&sql, vec![], &mut |output| answer.push(output)).await;
         self.answers.lock().unwrap().insert(sql, (Instant::now(), answer.clone()));
         answer
@@ -55,6 +57,8 @@ impl Model {
 struct Echo {
     model: Arc<Model>,
     group: String,
+    /// The database of the session.
+    database: String,
     /// What the operator has written into [`OWN`].
     stored: Arc<Mutex<HashMap<&'static str, String>>>,
 }
@@ -87,12 +91,16 @@ pub async fn start(stage: &Stage, model: &str, echoes: fn(&str) -> bool) {
         };
         models.insert(ordinal, Arc::new(made));
     }
+    stage.containers.without_backups.set(echoes).unwrap();
     let net = stage.net.clone();
     stage.host.substitute(Box::new(move |container, tls| {
         let group = Some(container.namespace.clone()).filter(|group| echoes(group))?;
         let model = models[container.pod.strip_prefix(&group)?].clone();
-        let (echo, network, tls) =
-            (Echo { model, group, stored: Arc::default() }, net.host(&container.pod), tls.clone());
+        let (echo, network, tls) = (
+            Echo { model, group, database: "master".into(), stored: Arc::default() },
+            net.host(&container.pod),
+            tls.clone(),
+        );
         let serve = async move {
             let listener = network.listen(PORT).await.unwrap();
             tds::listen(Arc::new(echo), listener, Some(tls), Encryption::Required, pending()).await;
@@ -144,8 +152,9 @@ impl Backend for Echo {
         self.model.identity.clone()
     }
 
-    async fn login(&self, _: LoginRequest) -> Result<Self, Message> {
-        Ok(self.clone())
+    async fn login(&self, request: LoginRequest) -> Result<Self, Message> {
+        let database = Some(request.database).filter(|name| !name.is_empty());
+        Ok(Self { database: database.unwrap_or(self.database.clone()), ..self.clone() })
     }
 }
 
@@ -158,7 +167,8 @@ impl SqlSession for Echo {
     ) {
         let writes = !sql.starts_with("SELECT") && WRITING_VERBS.iter().any(|it| sql.contains(it));
         if !writes && !sql.starts_with(DIAGNOSTICS) {
-            let answer = self.model.answer(sql.replace(&self.group, &self.model.group)).await;
+            let of_model = sql.replace(&self.group, &self.model.group);
+            let answer = self.model.answer(&self.database, &of_model).await;
             return answer.into_iter().for_each(|output| out(self.as_own(output)));
         }
         if sql.starts_with(DIAGNOSTICS) {
@@ -170,7 +180,7 @@ impl SqlSession for Echo {
         }
         // The last line is the query by which the operator learns that a batch has ended.
         let confirmation = sql.lines().last().unwrap_or_default();
-        self.model.answer(confirmation.into()).await.into_iter().for_each(out);
+        self.model.answer(&self.database, confirmation).await.into_iter().for_each(out);
     }
 
     async fn procedure<'a>(
@@ -197,7 +207,7 @@ impl SqlSession for Echo {
     async fn reset(&mut self) {}
 
     fn database(&self) -> String {
-        "master".into()
+        self.database.clone()
     }
 
     fn spid(&self) -> u16 {

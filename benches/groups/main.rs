@@ -1,5 +1,5 @@
 //! Measures what groups cost the operator: `cargo bench --bench groups -- 1 10 100 1000`, or
-//! `cargo lab bench`. `QUORATE_SPEC` may hold further fields of each spec, as JSON.
+//! `cargo lab bench`. With the argument `in-use`, each group has backups and three logins.
 //!
 //! The operator is a process of its own, which is measured. It reaches the API server and all
 //! instances over TCP. They run in this process, as in the simulation tests, but in real time.
@@ -12,7 +12,7 @@ mod operator;
 
 use operator::Process;
 use quorate_simulation::{stage, world};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use stage::{Setup, Stage, condition_of};
 use std::{
     ops::Range,
@@ -20,6 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::time::sleep;
+use world::bucket::Bucket;
 
 /// How many groups are being set up at a time.
 const AT_A_TIME: usize = 10;
@@ -58,21 +59,28 @@ struct Bench {
     stage: Stage,
     /// The manifest of each group, but for the name.
     manifest: Value,
+    bucket: Bucket,
     operator: Process,
 }
 
 /// Measures with each of these numbers of groups, in this order.
 async fn measure(counts: &[usize]) -> Value {
-    let more: Map<String, Value> =
-        std::env::var("QUORATE_SPEC").map_or(Map::new(), |it| serde_json::from_str(&it).unwrap());
+    let is_in_use = std::env::args().any(|argument| argument == "in-use");
     let setup = Setup::new(1).spec(|spec| {
         spec["failover"] = json!({ "minimumIntervalSeconds": 0 });
-        spec.as_object_mut().unwrap().extend(more);
+        if is_in_use {
+            let store = json!({
+                "endpoint": Bucket::ENDPOINT, "bucket": Bucket::NAME, "secretName": "store",
+            });
+            spec["backup"] = json!({ "store": store });
+            spec["logins"] = (0..3).map(login).collect();
+        }
     });
     let (manifest, stage) = (setup.desired.clone(), Stage::empty(setup));
     stage.cluster.restarts_take(RESTART);
     let doors = doors::open(&stage.plane.api, &stage.net).await;
-    let mut bench = Bench { stage, manifest, operator: Process::start(&doors) };
+    let bucket = Bucket::start(&stage.net, stage.plane.clock.now());
+    let mut bench = Bench { stage, manifest, bucket, operator: Process::start(&doors) };
     let (mut there, mut first, mut report) = (0, None, json!({}));
     for count in counts {
         doors.renewals.lock().unwrap().clear();
@@ -136,6 +144,11 @@ impl Bench {
             young.push(number);
             let (api, mut manifest) = (&self.stage.plane.api, self.manifest.clone());
             api.make("user", json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name(number) } }));
+            let keys = json!({
+                "accessKeyId": Bucket::KEY_ID, "secretAccessKey": Bucket::KEY,
+                "ca.crt": self.bucket.ca_pem(),
+            });
+            self.stage.with(("v1", "Secret"), (&name(number), "store"), ("stringData", keys));
             manifest["metadata"] = json!({ "name": name(number), "namespace": name(number) });
             api.kubectl_apply(&manifest).unwrap();
             if (number + 1) % 100 == 0 {
@@ -211,6 +224,13 @@ fn longest_gap(began: Instant, renewals: &[Instant]) -> Duration {
     times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
+fn login(number: usize) -> Value {
+    json!({
+        "name": format!("app{number}"), "connectionSecret": format!("app{number}-db"),
+        "databases": [{ "name": "orders", "roles": ["db_datareader"] }],
+    })
+}
+
 /// The name of a group, and of its namespace.
 fn name(number: usize) -> String {
     format!("group-{number}")
@@ -221,5 +241,6 @@ fn epoch(group: &Value) -> u64 {
 }
 
 fn is_ready(group: &Value) -> bool {
-    condition_of(group, "Ready").is_some_and(|(status, _)| status == "True")
+    let holds = |kind| condition_of(group, kind).is_some_and(|(status, _)| status == "True");
+    holds("Ready") && (group["spec"]["backup"].is_null() || holds("Recoverable"))
 }

@@ -102,7 +102,8 @@ pub(crate) fn run(layout: &Layout, options: &Bench, progress: Progress) -> Resul
             Part::Groups => {
                 cluster::down(layout, false, progress)?;
                 progress.say("compiling a release build and measuring groups");
-                json!({"groups": groups(&options.groups)?})
+                let in_use = groups(&options.groups, Some("in-use"))?;
+                json!({"groups": groups(&options.groups, None)?, "groups_in_use": in_use})
             }
         };
         if let (Value::Object(report), Value::Object(measured)) = (&mut report, measured) {
@@ -141,11 +142,11 @@ fn lab(layout: &Layout, progress: Progress) -> Result<Value> {
 
 /// Measures what groups of three replicas cost the operator (`benches/groups`), with each of these
 /// numbers of groups.
-fn groups(counts: &[u16]) -> Result<Value> {
+fn groups(counts: &[u16], variant: Option<&str>) -> Result<Value> {
     let build = Build::of_the_tree()?;
     let mut command =
         build.for_production(&["bench", "--quiet", "--locked", "--bench", "groups", "--"]);
-    command.args(counts.iter().map(u16::to_string));
+    command.args(counts.iter().map(u16::to_string)).args(variant);
     command.stderr(Stdio::inherit());
     let report = shell::output(&mut command)?;
     serde_json::from_str(&report)

@@ -20,7 +20,7 @@ use std::{
     collections::BTreeMap,
     future::{pending, ready},
     io,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 use tokio::sync::watch;
@@ -47,11 +47,21 @@ pub struct Containers {
     scripts: Arc<Mutex<Scripts>>,
     /// The metrics of the backup pod that has looked at its primary last.
     pub metrics: BackupMetrics,
+    /// The namespaces whose backup pods only wait, because their instances are no stand-ins.
+    pub without_backups: Arc<OnceLock<NamespaceFilter>>,
 }
+
+type NamespaceFilter = fn(&str) -> bool;
 
 impl Containers {
     pub fn new(sql: SqlHost, net: SimNet) -> Self {
-        Self { sql, net, scripts: Arc::default(), metrics: BackupMetrics::default() }
+        Self {
+            sql,
+            net,
+            scripts: Arc::default(),
+            metrics: BackupMetrics::default(),
+            without_backups: Arc::default(),
+        }
     }
 
     async fn script(self, container: Container, stop: watch::Receiver<bool>) -> i32 {
@@ -396,7 +406,9 @@ impl ContainerHost for Containers {
             return self.clone().tool(container.clone()).boxed();
         }
         let command = spec["args"][0].as_str().unwrap_or_default();
-        if !["script", "stage", "pod"].contains(&command) {
+        let only_waits = spec["args"][1] == "backup"
+            && self.without_backups.get().is_some_and(|is_listed| is_listed(&container.namespace));
+        if only_waits || !["script", "stage", "pod"].contains(&command) {
             return pending().boxed();
         }
         let (stop, stopped) = watch::channel(false);

@@ -30,6 +30,8 @@ set_() { k patch ag/orders --type=merge --patch="{\"spec\": $1}"; }
 add() { k patch ag/orders --type=json --patch="[{\"op\": \"add\", \"path\": \"/spec/$1/-\", \"value\": $2}]"; }
 has_pods() { [ "$(k get pods --selector=quorate.dev/group,quorate.dev/mode -o name | wc -l)" = "$1" ]; }
 has_jobs() { q sql orders --on orders-2 'SELECT name FROM msdb.dbo.sysjobs' | grep -c nightly | grep -qx "$SIZE"; }
+has_password() { [ "$(k get secret new-db -o go-template='{{range .data}}{{base64decode .}}{{"\n"}}{{end}}' | grep -c Another-word-1)" -gt 1 ]; }
+asks() { awaits rollingupgrade/orders-v2 'jsonpath={.status.conditions[?(@.type=="Ready")].reason}='"$1"; }
 has_image() { [ "$(k get pods --selector=quorate.dev/mode -o jsonpath='{.items[*].spec.containers[0].image}')" = "$1 $1 $1" ]; }
 "#;
 
@@ -48,6 +50,16 @@ const JOURNEYS: &[(&str, &str)] = &[
     ("`resume`", "q resume orders; ready"),
     ("`print-upgrade`", "q print-upgrade orders --migrations migrations --output-dir next"),
     ("Add a login", r#"add logins '{"name": "new", "connectionSecret": "new-db"}'; ready"#),
+    (
+        "Change a password",
+        r#"k patch secret new-db --patch='{"stringData": {"password": "Another-word-1"}}'
+           until_ has_password"#,
+    ),
+    (
+        "`assess`",
+        r#"export SQLCMDPASSWORD=$(k get secret orders-admin -o jsonpath='{.data.password}' | base64 -d)
+           q assess -C -U sa -S "$(k get service orders-rw -o jsonpath='{.spec.clusterIP}')" || [ $? = 3 ]"#,
+    ),
     ("Add the jobs", "q sql orders < jobs.sql; until_ has_jobs"),
     ("`backup`", "q backup orders"),
     ("`backup --log`", "q backup orders --log"),
@@ -65,8 +77,10 @@ const JOURNEYS: &[(&str, &str)] = &[
     (
         "Upgrade, until it asks for `Start`",
         "q print-upgrade orders --migrations migrations | k apply --server-side -f -
-         awaits rollingupgrade/orders-v2 'jsonpath={.status.conditions[?(@.type==\"Ready\")].reason}=AwaitingApproval'",
+         asks AwaitingApproval",
     ),
+    ("`abort`", "q abort orders; asks RolledBack"),
+    ("`retry`, until it asks for `Start`", "q retry orders; asks AwaitingApproval"),
     (
         "`approve`, to the end",
         "q approve orders Start; awaits rollingupgrade/orders-v2 condition=Succeeded",
@@ -125,6 +139,7 @@ fn group(size: usize) -> Value {
             "storage": {"size": "20Gi"}, "backup": {"store": store::spec()},
             "resources": {"requests": {"cpu": "50m", "memory": "64Mi"}, "limits": {"memory": "4Gi"}},
             "configuration": {"sqlagent.enabled": true},
+            // The default, except in 0.0.5.
             "serverObjects": {"logins": "Synchronize", "agentJobs": "Synchronize"},
             "databases": Value::from_iter(databases), "logins": Value::from_iter(logins),
         },
