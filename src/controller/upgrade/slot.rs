@@ -35,10 +35,14 @@ use std::{
 /// How long a reconcile waits for a replica that was silent at the last probe. The probe itself
 /// continues.
 const SILENT_REPLICA_WAIT_TIMEOUT: Duration = Duration::from_millis(150);
+/// How much longer a reconcile waits for a probe for each database, which the probe has to open.
+const DATABASE_WAIT_TIMEOUT: Duration = Duration::from_millis(30);
 
 /// State about one group that is kept between passes.
 #[derive(Default)]
 pub struct SlotObserver {
+    /// The replicas whose copies only followed their primary at the last probe.
+    following: BTreeSet<ReplicaName>,
     uid: Option<String>,
     credentials: Credentials,
     /// Probes that are still running in the background.
@@ -154,12 +158,14 @@ impl SlotObserver {
         let mut pending = std::mem::take(&mut self.pending_probes);
         let waits = instances.group.replicas.keys().map(|replica| {
             let mut task = pending.remove(replica).unwrap_or_else(|| {
-                Task::spawn(probed(instances.clone(), replica.clone(), databases.clone()))
+                let followed = self.following.contains(replica);
+                Task::spawn(probed(instances.clone(), replica.clone(), databases.clone(), followed))
             });
             let timeout = if self.silent.contains_key(replica) {
                 SILENT_REPLICA_WAIT_TIMEOUT
             } else {
-                PROBE_WAIT_TIMEOUT + SILENT_REPLICA_WAIT_TIMEOUT
+                let further = databases.len().saturating_sub(1) as u32;
+                PROBE_WAIT_TIMEOUT + SILENT_REPLICA_WAIT_TIMEOUT + DATABASE_WAIT_TIMEOUT * further
             };
             async move { (replica.clone(), task.within(timeout).await, task) }
         });
@@ -172,6 +178,10 @@ impl SlotObserver {
                 Some(Ok(Ok(found))) => {
                     self.silent.remove(&replica);
                     self.too_new_instances.remove(&replica);
+                    match only_follows(&found, databases) {
+                        true => self.following.insert(replica.clone()),
+                        false => self.following.remove(&replica),
+                    };
                     facts.insert(replica, found);
                     continue;
                 }
@@ -237,13 +247,35 @@ fn recoverable(object: &AvailabilityGroup) -> Result<(), String> {
     if is_true(found) { Ok(()) } else { Err(found.message.clone()) }
 }
 
+/// Whether a replica is a secondary whose copies are all in its group. No rule reads their marks.
+fn only_follows(facts: &LinkProbe, databases: &BTreeSet<DatabaseName>) -> bool {
+    let mut copies = databases.iter().filter_map(|name| facts.databases.get(name));
+    !facts.leads() && copies.all(|copy| copy.group.is_some())
+}
+
+/// Opens no database of a replica that has `followed` and still does.
 async fn probed(
     instances: Instances,
     replica: ReplicaName,
     databases: BTreeSet<DatabaseName>,
+    followed: bool,
 ) -> Result<LinkProbe, Error> {
-    let asked = LinkQuery { group: &instances.group.name, databases: &databases };
-    let facts = asked.read(&instances.run(&replica, &query(asked.batch())).await?)?;
+    if followed {
+        let facts = ask(&instances, &replica, &BTreeSet::new()).await?;
+        if only_follows(&facts, &databases) {
+            return Ok(facts);
+        }
+    }
+    ask(&instances, &replica, &databases).await
+}
+
+async fn ask(
+    instances: &Instances,
+    replica: &ReplicaName,
+    databases: &BTreeSet<DatabaseName>,
+) -> Result<LinkProbe, Error> {
+    let asked = LinkQuery { group: &instances.group.name, databases };
+    let facts = asked.read(&instances.run(replica, &query(asked.batch())).await?)?;
     if facts.server.name.eq_ignore_ascii_case(replica.as_str()) {
         Ok(facts)
     } else {
