@@ -68,7 +68,7 @@ const JOURNEYS: &[(&str, &str)] = &[
     ("Add a database", r#"add databases '{"name": "new"}'; ready"#),
     ("Scale from 3 to 4", r#"set_ '{"synchronous": {"replicas": 4}}'; ready"#),
     ("Scale from 4 to 3", r#"set_ '{"synchronous": {"replicas": 3}}'; ready; until_ has_pods 3"#),
-    ("`rebuild`", "q rebuild orders orders-2; ready"),
+    ("`rebuild`", "q rebuild orders orders-2; awaits ag/orders condition=Ready=False; ready"),
     ("`hibernate`", "q hibernate orders; until_ has_pods 0"),
     ("`wake`", "q wake orders; ready"),
     ("`failover`", "q failover orders"),
