@@ -435,9 +435,7 @@ fn drop_side(shared: &Arc<Shared>, link: &Arc<Group>) -> SqlResult<()> {
     link.end();
     let member = shared.group(&link.me);
     if !primary {
-        for name in &local {
-            give_up(shared, link, name)?;
-        }
+        give_up(shared, link, local)?;
     }
     shared.remove_group(&link.name)?;
     if let Some(member) = member {

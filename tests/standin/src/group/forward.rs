@@ -79,9 +79,7 @@ impl Following<'_> {
                 .cloned()
                 .collect()
         };
-        for name in gone {
-            super::sides::give_up(self.shared, self.group, &name).map_err(io::Error::other)?;
-        }
+        super::sides::give_up(self.shared, self.group, gone).map_err(io::Error::other)?;
         self.told.retain(|told| config.databases.contains_key(told));
         self.group.touch();
         let mut answers =

@@ -172,7 +172,7 @@ pub(super) fn not_restoring(database: &str) -> Message {
 fn forget(shared: &Arc<Shared>, group: &Arc<Group>, database: &str) -> SqlResult<Vec<Message>> {
     for link in shared.links_of(&group.name) {
         if link.state().copy.local.contains(database) {
-            super::sides::give_up(shared, &link, database)?;
+            super::sides::give_up(shared, &link, vec![database.into()])?;
         }
     }
     Ok(vec![])

@@ -250,21 +250,29 @@ pub fn take_in(shared: &Arc<Shared>, link: &Arc<Group>, database: &Arc<Database>
     Ok(())
 }
 
-/// Removes a database from the secondary side. It becomes RESTORING, also on the local secondaries.
-pub fn give_up(shared: &Arc<Shared>, link: &Arc<Group>, name: &str) -> SqlResult<()> {
+/// Removes databases from the secondary side, in one change of its configuration. They become
+/// RESTORING, also on the local secondaries.
+pub fn give_up(shared: &Arc<Shared>, link: &Arc<Group>, names: Vec<String>) -> SqlResult<()> {
+    if names.is_empty() {
+        return Ok(());
+    }
     {
         let mut state = link.state();
         link.persist(&mut state, |copy| {
-            copy.local.remove(name);
-            copy.suspended.remove(name);
+            for name in &names {
+                copy.local.remove(name);
+                copy.suspended.remove(name);
+            }
         })?;
     }
     let Some(member) = shared.group(&link.me) else { return Ok(()) };
-    membership::leave_database(&member, shared, name, true)?;
-    let (shared, name) = (shared.clone(), name.to_string());
+    for name in &names {
+        membership::leave_database(&member, shared, name, true)?;
+    }
+    let shared = shared.clone();
     shared.clone().spawn(async move {
         let removed = membership::commit(&shared, &member, "REMOVE-DATABASE", |config| {
-            config.databases.remove(&name);
+            config.databases.retain(|name, _| !names.contains(name));
         });
         if let Err(error) = removed.await {
             tracing::error!(group = member.name, %error, "a database did not leave the group");
