@@ -61,3 +61,19 @@ fn a_stage_stays_unless_production_has_everything_and_fewer_facts_do_not_change_
         destroy_no_more(&observation, &["/production", "/stage"], destroys);
     }
 }
+
+#[test]
+fn a_stage_whose_primary_is_silent_is_not_called_empty() {
+    let mut world = World::new();
+    fails_in_its_script(&mut world);
+    world.script = ScriptFacts::Ready("another hash".into());
+    let mut observation = world.observe();
+    let stage = observation.stage.found.as_mut().unwrap();
+    let (lent, mut facts) = stage.facts.pop_last().unwrap();
+    facts.databases.clear();
+    facts.links.clear();
+    stage.facts = [(lent.clone(), facts)].into();
+    stage.upgrade.as_mut().unwrap().lent = Some(lent);
+    let plan = decide(&observation);
+    assert!(!plan.steps().any(|step| matches!(step, Action::Claim(..))), "{plan:?}");
+}

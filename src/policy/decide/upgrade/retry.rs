@@ -67,13 +67,13 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
         return Some(plan);
     }
     // A stage with a lent replica is not Ready, which Preflight would wait for.
-    let lent = claim.lent.clone().filter(|lent| !all.is_empty() || !stage.facts.contains_key(lent));
-    let stage_fence =
-        claim.stage_fence.clone().filter(|_| !all.is_empty() || !stage.silent().is_empty());
+    let may_have_copies = !all.is_empty() || !stage.silent().is_empty();
+    let lent = claim.lent.clone().filter(|_| may_have_copies);
+    let stage_fence = claim.stage_fence.clone().filter(|_| may_have_copies);
     let wanted = ActiveUpgrade {
         lent,
         stage_fence,
-        emptying: stage.twin.is_some() && !all.is_empty(),
+        emptying: stage.twin.is_some() && !all.is_empty() || claim.emptying && may_have_copies,
         ..claim.clone()
     };
     if wanted != *claim {
