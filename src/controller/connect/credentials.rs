@@ -98,9 +98,10 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the Secrets if that is due.
-    pub async fn refresh(&mut self, shared: &Shared, group: &Arc<Group>, urgency: Urgency) {
-        self.begin_read(shared, group, urgency);
+    /// Reads the Secrets with which the operator logs in, if that is due. An upgrade needs none of
+    /// the applications' passwords.
+    pub async fn refresh_own(&mut self, shared: &Shared, group: &Arc<Group>) {
+        self.begin(shared, group, Urgency::Working, false);
         self.finish_read(shared, pending()).await;
     }
 
@@ -110,6 +111,10 @@ impl Credentials {
 
     /// Begins to read the Secrets if that is due.
     pub fn begin_read(&mut self, shared: &Shared, group: &Arc<Group>, urgency: Urgency) {
+        self.begin(shared, group, urgency, true);
+    }
+
+    fn begin(&mut self, shared: &Shared, group: &Arc<Group>, urgency: Urgency, with_logins: bool) {
         let is_wrong = self.error.is_some() || self.unusable.is_some();
         let is_routine = urgency == Urgency::Idle && !is_wrong;
         let read = self.read.filter(|(_, generation)| *generation == group.generation);
@@ -148,8 +153,10 @@ impl Credentials {
                 return None;
             }
             let mut read = access::read_own(&kube, &spec, known.as_deref(), wall).await;
-            if read.access.is_some() {
-                let _ = send_own.send(read.clone());
+            if with_logins && read.access.is_some() {
+                if known.is_none() {
+                    let _ = send_own.send(read.clone());
+                }
                 access::add_logins(&kube, &spec, &secrets, &mut read).await;
             }
             Some(read)
@@ -164,7 +171,9 @@ impl Credentials {
     pub async fn await_own_passwords(&mut self) {
         let own = self.reading.as_mut().and_then(|reading| reading.own.take());
         if let Some(Ok(read)) = OptionFuture::from(own).await {
-            self.access = read.access.map(Arc::new);
+            // Without a version, no password is changed. This one lacks the logins.
+            let partial = |access| Arc::new(Access { version: String::new(), ..access });
+            self.access = read.access.map(partial);
             self.is_history_stored = read.is_history_stored;
         }
     }

@@ -5,7 +5,7 @@ use crate::{
     api::{AvailabilityGroup, condition::is_true, fields},
     controller::{
         connect::{
-            credentials::{Credentials, Urgency},
+            credentials::Credentials,
             instances::{Instances, query},
             probes::PROBE_WAIT_TIMEOUT,
         },
@@ -85,7 +85,7 @@ impl SlotObserver {
         }
         let desired = self.desired.clone()?;
         let snapshot = Snapshot::new(&shared.stores, &desired);
-        self.credentials.refresh(shared, &desired, Urgency::Working).await;
+        self.credentials.refresh_own(shared, &desired).await;
         let instances = self.credentials.instances(shared, &desired, &snapshot);
         let instances = Instances { servers: shared.upgrade_servers.clone(), ..instances };
         let facts = self.probe(&instances, databases).await;

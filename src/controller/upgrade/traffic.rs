@@ -4,7 +4,7 @@ use crate::{
     controller::{
         connect::{
             access,
-            credentials::{Credentials, Urgency},
+            credentials::Credentials,
             tls::{self, BEGIN, CA, CHAIN, KEY},
         },
         shared::Shared,
@@ -100,7 +100,7 @@ pub async fn check_certificates(
 ) -> Result<(), CertificateProblem> {
     let read = async |group: &Arc<Group>| {
         let mut credentials = Credentials::default();
-        credentials.refresh(shared, group, Urgency::Working).await;
+        credentials.refresh_own(shared, group).await;
         let snapshot = Snapshot::new(&shared.stores, group);
         if let Some(pod) = credentials.instances(shared, group, &snapshot).older.keys().next() {
             let why =
