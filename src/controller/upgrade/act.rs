@@ -115,8 +115,10 @@ pub async fn collect(shared: &Shared, object: &RollingUpgrade, state: &mut Upgra
         let StepResult::Instance(answer) = answer else { continue };
         let answer = answer.map(drop);
         after_statement(shared, object, state, &step, &answer);
+        let has_succeeded = answer.is_ok();
         let ended = Ended::from(answer);
         state.failures.step(&step, ended.why, ended.number);
+        state.succeeded_late.extend(has_succeeded.then_some(step));
     }
 }
 
@@ -164,8 +166,9 @@ impl Executor for UpgradeActor<'_> {
         may_back_off(step) && self.state.failures.is_backing_off(step, BACKOFF_THRESHOLD)
     }
 
-    fn is_due(&self, step: &Action, _position: StepPosition) -> bool {
-        self.state.repeats.is_due(step)
+    fn is_due(&self, step: &Action, position: StepPosition) -> bool {
+        let is_done = position == StepPosition::Chain && self.state.succeeded_late.contains(step);
+        !is_done && self.state.repeats.is_due(step)
     }
 
     async fn batches(&mut self, step: &Action) -> Result<(Instances, Vec<sql::Batch>), Error> {
@@ -215,7 +218,12 @@ impl UpgradeActor<'_> {
         self.state.failures.retain(plan.steps(), GroupProgress::Healthy);
         self.state.repeats.retain(|repeated| plan.steps().any(|step| step == repeated));
         let shared = self.shared;
-        execute::execute(plan, &mut self, &shared.health, &shared.permits).await
+        let done = execute::execute(plan, &mut self, &shared.health, &shared.permits).await;
+        // They count until the rest of their wave has ended, too.
+        let is_in_chain = |step: &Action| plan.chain.iter().flatten().any(|it| it == step);
+        let chain_runs = self.state.running.iter().any(|running| is_in_chain(&running.step));
+        self.state.succeeded_late.retain(|step| chain_runs && is_in_chain(step));
+        done
     }
 
     async fn statements(

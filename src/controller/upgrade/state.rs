@@ -21,6 +21,9 @@ pub struct UpgradeState {
     pub observer: Observer,
     /// Batches that run longer than the reconcile that sent them.
     pub running: Vec<RunningStep<Action>>,
+    /// Those of them that have succeeded since. A step whose effect no probe shows stays in the plan,
+    /// and would be late each time that it is sent, so that the waves after it would never begin.
+    pub succeeded_late: Vec<Action>,
     pub failures: Failures,
     pub repeats: crate::controller::runtime::repeats::Repeats<Action>,
     pub last_status: Option<RollingUpgradeStatus>,
