@@ -227,8 +227,17 @@ spec:
                       T-SQL files (`*.sql`), run in the order that `status.script` shows. GO
                       separates batches.
                     properties:
+                      baseline:
+                        description: |-
+                          The last migration that the database already had when Quorate ran its first one. Files up to
+                          this one never run. Default: none, so every file runs that is not in the database's history.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
                       database:
-                        description: "Initial database for every file. Default: production's first database by name."
+                        description: |-
+                          Initial database for every file, which also keeps the history of migrations. Default:
+                          production's first database by name.
                         maxLength: 128
                         minLength: 1
                         type: string
@@ -461,7 +470,9 @@ spec:
                 - step
                 x-kubernetes-list-type: map
               attempt:
-                description: Attempt number. Increases when the upgrade restarts after a fix.
+                description: |-
+                  The attempt that this status describes. It increases as soon as the operator sees a
+                  correction after a rollback.
                 format: int32
                 type: integer
               conditions:
@@ -704,20 +715,32 @@ spec:
                 format: date-time
                 type: string
               script:
-                description: The files of `spec.script.configMap`.
+                description: The script that this status describes.
                 properties:
+                  conflict:
+                    description: >-
+                      Why the files do not fit the database's history, or that there is no such
+                      database.
+                    type: string
                   files:
-                    description: Files to run, in order.
+                    description: Files to run, in order, without those that the database has had.
                     items:
                       type: string
                     type: array
+                  pending:
+                    description: |-
+                      Number of new migrations and changed repeatable files. Absent: the database's history has
+                      not been read, or the files do not fit it.
+                    format: int32
+                    type: integer
+                  sha256:
+                    description: Hash of the files with their settings, or of the Job's template.
+                    type: string
                   skipped:
                     description: Skipped files, such as undo files.
                     items:
                       type: string
                     type: array
-                required:
-                - files
                 type: object
               step:
                 description: The current step.

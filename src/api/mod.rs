@@ -16,7 +16,7 @@ pub mod v1alpha1;
 pub use crd::{PASSED_ON, crd_of, crds, to_yaml};
 pub use in_force::{InForce, in_force};
 pub use parse::{FieldError, FieldErrors, effective, parse, parse_upgrade};
-pub use upgrade::{approver, upgrade_from_status, upgrade_to_merge};
+pub use upgrade::{approver, files_of, upgrade_from_status, upgrade_to_merge};
 pub use v1alpha1::{AvailabilityGroup, Backup, Failover, RollingUpgrade};
 
 use crate::model::condition::ConditionType;

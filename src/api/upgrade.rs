@@ -1,12 +1,15 @@
-//! Converts `status.upgrade` of a group from and to the model, and finds out who approved an
-//! upgrade.
+//! Converts `status.upgrade` of a group from and to the model, and reads who approved an
+//! upgrade and the files of its script.
 
 use super::{RollingUpgrade, v1alpha1::status::Upgrade};
 use crate::model::{
     ActiveUpgrade, Fence, FenceState, LoginName, ReplicaName, stage_fence::StageFence,
 };
-use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use k8s_openapi::{
+    api::core::v1::ConfigMap, apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp,
+};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The value for a merge patch, which names missing fields as null so that they are removed.
 /// `None`: removes all of it.
@@ -56,6 +59,13 @@ pub fn upgrade_from_status(upgrade: &Upgrade) -> ActiveUpgrade {
 
 fn logins<C: FromIterator<LoginName>>(names: &[String]) -> C {
     names.iter().filter_map(|name| LoginName::new(name).ok()).collect()
+}
+
+/// The files of a script's ConfigMap, whether they are kept as text or as bytes.
+pub fn files_of(map: ConfigMap) -> BTreeMap<String, Vec<u8>> {
+    let texts = map.data.into_iter().flatten().map(|(name, text)| (name, text.into_bytes()));
+    let binary = map.binary_data.into_iter().flatten().map(|(name, bytes)| (name, bytes.0));
+    texts.chain(binary).collect()
 }
 
 /// The field manager that last wrote `spec.approved`. Kubernetes shows a controller no more about

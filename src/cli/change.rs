@@ -14,7 +14,7 @@ use kube::{
 use serde_json::{Value, json};
 
 /// The field manager of these changes.
-const MANAGER: &str = "kubectl-quorate";
+pub(super) const MANAGER: &str = "kubectl-quorate";
 
 /// Stops all work on a group, or goes on with it.
 pub async fn pause(session: KubeSession, name: &str, paused: bool) -> Result<String, String> {

@@ -1,7 +1,7 @@
 //! `kubectl quorate connect`: connection strings for a group, and how clients come to trust it.
 
 use super::{
-    KubeSession,
+    Answer, KubeSession,
     screen::{as_paragraph, kubectl},
 };
 use crate::{
@@ -13,9 +13,10 @@ use crate::{
     },
 };
 use k8s_openapi::api::core::v1::Service;
+use serde_json::json;
 
 /// Everything that a client needs, except for login and password.
-pub async fn connect(session: KubeSession, name: &str) -> Result<String, String> {
+pub async fn connect(session: KubeSession, name: &str) -> Result<Answer, String> {
     let namespace = &session.namespace;
     let object: AvailabilityGroup = session.find(name).await?;
     let api::InForce { group, error, .. } = api::in_force(&object, None, "");
@@ -35,14 +36,30 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
     let service = session.get::<Service>(&service).await.ok().flatten();
     let addresses =
         service.and_then(|service| service.status?.load_balancer?.ingress).unwrap_or_default();
-    if let Some(address) = addresses.into_iter().find_map(|address| address.hostname.or(address.ip))
-    {
+    let outside = addresses.into_iter().find_map(|address| address.hostname.or(address.ip));
+    if let Some(address) = &outside {
         text += &format!(
             "\nFrom outside the cluster:\n\n{}",
-            strings(&address, port, database, Some(&host))
+            strings(address, port, database, Some(&host))
         );
     }
     let read_only = group.for_clients(&format!("{read_only}.{namespace}.svc"));
+    let as_json = |to: &str, expected: Option<&str>| {
+        let address = Address { host: to, port, database, expected, login: None };
+        json!({ "host": to, "port": port, "jdbc": address.jdbc(), "dotnet": address.dotnet(), "odbc": address.odbc() })
+    };
+    let secrets = group.logins.iter().filter_map(|login| {
+        Some(json!({ "login": login.name, "secret": login.connection.as_ref()?.name }))
+    });
+    let json = json!({
+        "database": object.spec.databases.first().map(|database| &database.name),
+        "readWrite": as_json(&host, None),
+        "outside": outside.map(|address| as_json(&address, Some(&host))),
+        "readOnly": connection::has_readable_secondary(&group)
+            .then(|| json!({ "host": read_only, "port": group.pods.read_only.port() })),
+        "connectionSecrets": Vec::from_iter(secrets),
+        "caConfigMap": group.pods.tls_secret.is_none().then(|| resources::authority_name(&group)),
+    });
     let readers = format!("{read_only}, port {}", group.pods.read_only.port());
     text += &match api::effective(&group).secondary_connections.as_str() {
         _ if !connection::has_readable_secondary(&group) => {
@@ -70,13 +87,13 @@ pub async fn connect(session: KubeSession, name: &str) -> Result<String, String>
         let command =
             kubectl(&format!("get cm {authority} -n {namespace} -o 'jsonpath={{.data.ca\\.crt}}'"));
         text += &format!("\n{command} > {authority}.crt\n");
-        return Ok(text);
+        return Ok(Answer { text, json });
     };
     text += &as_paragraph(&format!(
         "Clients must trust the issuer of the certificate in Secret {secret}: see \"With a \
          certificate of your own\" in docs/guides/clients.md."
     ));
-    Ok(text)
+    Ok(Answer { text, json })
 }
 
 /// The connection strings that `docs/guides/clients.md` recommends and explains. `expected` is the

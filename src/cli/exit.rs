@@ -20,8 +20,11 @@ pub enum Exit {
     Failed = 1,
     /// The command line or an input file is invalid. clap uses the same code.
     Usage = 2,
-    /// `why`, `assess` or `selftest` has found something in the way of a group.
+    /// `why`, `assess` or `selftest` has found something in the way of a group, or an upgrade was
+    /// refused before writes stopped.
     InTheWay = 3,
+    /// An upgrade was rolled back.
+    RolledBack = 4,
 }
 
 impl Exit {
@@ -71,6 +74,15 @@ pub fn print_cluster_answer(answer: Result<Output, String>) -> Exit {
             }
             Exit::Failed
         }
+    }
+}
+
+/// The same for an answer that has an exit code of its own.
+pub fn print_verdict(answer: Result<(Output, Exit), String>) -> Exit {
+    let verdict = answer.as_ref().map_or(Exit::Failed, |(_, exit)| *exit);
+    match print_cluster_answer(answer.map(|(output, _)| output)) {
+        Exit::Done => verdict,
+        failed => failed,
     }
 }
 

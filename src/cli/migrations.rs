@@ -1,7 +1,7 @@
 //! Reads a folder of migrations into the keys of a ConfigMap, and checks them as Preflight will.
 
 use crate::sql::script::{
-    ParsedScript, counts,
+    FileKind, ParsedScript, counts,
     folders::{self, Folder},
     other_file,
 };
@@ -28,6 +28,10 @@ pub struct Migrations {
     pub order: Vec<String>,
     /// `spec.script.configMap.files`. Empty: the keys say what runs, and when.
     pub listed: Vec<String>,
+    /// `spec.script.configMap.baseline`
+    pub baseline: Option<String>,
+    /// What `status.script.sha256` will be.
+    pub sha256: String,
 }
 
 /// A file of the folder.
@@ -41,12 +45,13 @@ struct MigrationFile {
     key: String,
 }
 
-/// `listed` and `variables` are those of `spec.script.configMap`. A file may be listed by its key,
+/// `listed`, `variables` and `baseline` are those of `spec.script.configMap`. A file may be listed by its key,
 /// or by its path in the folder.
 pub fn read(
     folder: &Path,
     listed: &[String],
     variables: &BTreeMap<String, String>,
+    baseline: Option<&String>,
 ) -> Result<Migrations, String> {
     let sources = sources(folder)?;
     let keys = BTreeMap::from_iter(sources.iter().map(|it| (it.path.as_path(), &it.key)));
@@ -62,7 +67,7 @@ pub fn read(
     let scripts = files.iter().filter(|(key, _)| counts(key));
     if scripts.map(|(_, bytes)| bytes.len()).sum::<usize>() > MAX_CONFIG_MAP_BYTES {
         return Err(format!(
-            "the files in {} exceed the 1 MiB of a ConfigMap; include only the new migrations, or \
+            "the files in {} exceed the 1 MiB of a ConfigMap; leave out those that have run, or \
              run your own Job (docs/guides/scripts.md)",
             folder.display()
         ));
@@ -78,14 +83,16 @@ pub fn read(
         })?,
         _ => listed.iter().map(key).collect(),
     };
-    let script = ParsedScript::read(&files, &listed, variables).map_err(|faults| {
-        format!(
-            "Preflight would refuse the files in {}: {}. This command sets \
+    let baseline = baseline.map(key);
+    let script =
+        ParsedScript::read(&files, &listed, variables, baseline.as_deref()).map_err(|faults| {
+            format!(
+                "Preflight would refuse the files in {}: {}. This command sets \
              spec.script.configMap.files by --file, and its variables by --variable",
-            folder.display(),
-            faults.join("; ")
-        )
-    })?;
+                folder.display(),
+                faults.join("; ")
+            )
+        })?;
     files.retain(|key, _| counts(key));
     let mut config_map = ConfigMap::default();
     for (key, bytes) in files {
@@ -95,8 +102,9 @@ pub fn read(
             config_map.binary_data.get_or_insert_default().insert(key, ByteString(bytes));
         }
     }
-    let order = script.files.into_iter().map(|file| file.name).collect();
-    Ok(Migrations { config_map, order, listed })
+    let running = script.files.into_iter().filter(|file| file.kind != FileKind::Baseline);
+    let order = running.map(|file| file.name).collect();
+    Ok(Migrations { config_map, order, listed, baseline, sha256: script.sha256 })
 }
 
 /// Whether every YAML parser keeps a text as it is. Carriage returns, other control characters and
@@ -230,12 +238,12 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, bytes).unwrap();
         }
-        let read = read(folder.path(), &[], &BTreeMap::new())?;
+        let read = read(folder.path(), &[], &BTreeMap::new(), None)?;
         // Preflight sees only the keys and the list.
         let keys = read.config_map.data.iter().flatten().map(|(key, text)| (key, text.as_bytes()));
         let keys = keys
             .chain(read.config_map.binary_data.iter().flatten().map(|(key, it)| (key, &it.0[..])));
-        let checked = ParsedScript::read(keys, &read.listed, &BTreeMap::new()).unwrap();
+        let checked = ParsedScript::read(keys, &read.listed, &BTreeMap::new(), None).unwrap();
         assert_eq!(Vec::from_iter(checked.files.into_iter().map(|it| it.name)), read.order);
         Ok((read.config_map, read.order))
     }
@@ -243,7 +251,7 @@ mod tests {
     #[test]
     fn a_folder_beyond_the_limits_is_refused_unread() {
         let folder = tempfile::tempdir().unwrap();
-        let refusal = || read(folder.path(), &[], &BTreeMap::new()).err().unwrap();
+        let refusal = || read(folder.path(), &[], &BTreeMap::new(), None).err().unwrap();
         let dump = folder.path().join("dump.bak");
         fs::File::create(&dump).unwrap().set_len(1 << 40).unwrap();
         assert!(refusal().contains("more than 64 MiB"));

@@ -20,6 +20,7 @@ mod job;
 mod listen;
 mod migrations;
 pub mod names;
+mod next_version;
 pub mod operator;
 mod output;
 pub mod plugin;
@@ -33,6 +34,7 @@ mod proxy;
 mod random;
 pub mod rebuild;
 pub mod recovery;
+pub mod release;
 pub mod report;
 mod restored_group;
 pub mod retire;
@@ -49,6 +51,7 @@ pub mod sql;
 #[cfg(unix)]
 mod stage;
 pub mod status;
+pub mod status_json;
 pub mod twin;
 pub mod upgrade;
 mod upgrade_facts;
@@ -56,7 +59,7 @@ pub mod upgrade_screen;
 pub mod why;
 
 pub use exit::Exit;
-pub use output::Output;
+pub use output::{Answer, Output};
 pub use session::KubeSession;
 
 use clap::{Args as _, CommandFactory, FromArgMatches, Parser, Subcommand};

@@ -1,6 +1,7 @@
 //! What a command prints to standard output.
 
 use super::screen::printable;
+use serde_json::Value;
 use std::{fmt, ops::Deref};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,56 @@ impl fmt::Display for Output {
             Self::Document(text) if text.ends_with('\n') => out.write_str(text),
             Self::Document(text) => writeln!(out, "{text}"),
         }
+    }
+}
+
+/// The option of commands that report.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct OutputFormat {
+    /// Print the answer for a program
+    #[arg(short, long, value_name = "FORMAT")]
+    output: Option<FormatName>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum FormatName {
+    Json,
+}
+
+impl OutputFormat {
+    pub fn is_json(self) -> bool {
+        self.output == Some(FormatName::Json)
+    }
+
+    pub fn of(self, answer: Answer) -> Output {
+        if self.is_json() { Output::json(&answer.json) } else { Output::Screen(answer.text) }
+    }
+}
+
+impl Output {
+    pub fn json(value: &Value) -> Self {
+        Self::Document(format!("{value:#}"))
+    }
+}
+
+/// What a command reports, for a person and for a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answer {
+    pub text: String,
+    pub json: Value,
+}
+
+impl Deref for Answer {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.text
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.text)
     }
 }
 

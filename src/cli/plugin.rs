@@ -1,17 +1,20 @@
 //! The commands of `kubectl quorate`, which people run on their own machine.
 
 use super::{
-    Exit, KubeSession,
+    Answer, Exit, KubeSession,
     Output::{self, Document, Screen},
     assess, change,
     cluster::Cluster,
     connect, drop_copy,
-    exit::{print_answer, print_cluster_answer},
+    exit::{print_answer, print_cluster_answer, print_verdict},
     explain, failover, force, import,
     names::CommandEffect::{self, Changes, Reads},
-    print_sql, print_upgrade, rebuild, recovery, report, retire,
+    output::OutputFormat,
+    print_sql, print_upgrade, rebuild, recovery,
+    release::{Release, ReleaseArguments, ReleaseReport, Waiting},
+    report, retire,
     screen::{as_paragraph, printable},
-    selftest, sql, status, twin, upgrade, why,
+    selftest, sql, status, status_json, twin, upgrade, why,
 };
 use crate::model::upgrade::Approval;
 use std::{
@@ -40,15 +43,17 @@ pub enum PluginCommand {
         #[arg(short = 'A', long, conflicts_with = "group")]
         all_namespaces: bool,
         /// Watch for changes
-        #[arg(short, long)]
+        #[arg(short, long, conflicts_with = "output")]
         watch: bool,
+        #[command(flatten)]
+        format: OutputFormat,
         #[command(flatten)]
         cluster: Cluster,
     },
     /// Say what clients get from a group, what is wrong, and what to do
     ///
     /// Exits with 0 if the group is ready and could fail over, and with 3 if not.
-    Why(GroupArguments),
+    Why(ReportArguments),
     /// Show what the operator observes in a group, and what it plans to do
     Explain {
         /// The group
@@ -57,9 +62,11 @@ pub enum PluginCommand {
         /// Explain a saved observation, such as that in a report; `-` reads standard input
         #[arg(long, conflicts_with = "group")]
         file: Option<PathBuf>,
-        /// Print the plan as JSON
+        /// The same as -o json
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        format: OutputFormat,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -166,12 +173,26 @@ pub enum PluginCommand {
         cluster: Cluster,
     },
     /// List the backup lines in a group's object store
-    Lines(GroupArguments),
+    Lines(ReportArguments),
     /// Check whether a server's databases can move here, and print a manifest that imports them
     ///
     /// It only reads, and needs no cluster. Exits with 3 if something will not work or could not be
     /// checked.
     Assess(assess::AssessArguments),
+    /// Release new migrations, or a new image, in a staged upgrade
+    ///
+    /// Run again, it joins the release or corrects it. Without --migrations and --image, it reports
+    /// on the open upgrade. With --wait, it exits with 0 if users are switched or nothing is pending,
+    /// 1 without a result, 2 for invalid files, 3 if the release is refused before writes stop, and 4
+    /// if it is rolled back.
+    Upgrade {
+        #[command(flatten)]
+        wanted: Box<ReleaseArguments>,
+        #[command(flatten)]
+        format: OutputFormat,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
     /// Print the stage and the RollingUpgrade for a group's next version
     ///
     /// Nothing is changed. With a twin, run it in each cluster.
@@ -182,12 +203,19 @@ pub enum PluginCommand {
         cluster: Cluster,
     },
     /// Approve a step of a staged upgrade
+    ///
+    /// With --wait, it has the exit codes of `upgrade`, and also ends with 0 when Switch needs an
+    /// approval.
     Approve {
         /// The RollingUpgrade, or the name of its database
         upgrade: String,
         /// Start, Script, Switch or Retire
         #[arg(value_parser = upgrade::step)]
         step: Approval,
+        #[command(flatten)]
+        waiting: Waiting,
+        #[command(flatten)]
+        format: OutputFormat,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -219,10 +247,12 @@ pub enum PluginCommand {
         #[arg(long)]
         expire_backups: bool,
         #[command(flatten)]
+        format: OutputFormat,
+        #[command(flatten)]
         cluster: Cluster,
     },
     /// Print connection strings for a group
-    Connect(GroupArguments),
+    Connect(ReportArguments),
     /// Run T-SQL on the primary as its administrator
     Sql {
         /// The AvailabilityGroup
@@ -263,6 +293,39 @@ pub struct GroupArguments {
     cluster: Cluster,
 }
 
+/// The arguments of a command that reports on a group.
+#[derive(Debug, clap::Args)]
+pub struct ReportArguments {
+    /// The AvailabilityGroup
+    group: String,
+    #[command(flatten)]
+    format: OutputFormat,
+    #[command(flatten)]
+    cluster: Cluster,
+}
+
+impl ReportArguments {
+    fn with(
+        &self,
+        work: impl AsyncFnOnce(KubeSession, &str) -> Result<Answer, String>,
+    ) -> Result<Output, String> {
+        self.cluster.with_group(&self.group, Reads, work).map(|answer| self.format.of(answer))
+    }
+
+    fn why(&self) -> Exit {
+        let answer = self.cluster.with(async |session| match self.format.is_json() {
+            true => status_json::of_group(session, &self.group)
+                .await
+                .map(|(json, is_well)| (Output::json(&json), is_well)),
+            false => {
+                why::why(session, &self.group).await.map(|(text, is_well)| (Screen(text), is_well))
+            }
+        });
+        let exit = |is_well| if is_well { Exit::Done } else { Exit::InTheWay };
+        print_verdict(answer.map(|(output, is_well)| (output, exit(is_well))))
+    }
+}
+
 impl GroupArguments {
     fn with(
         &self,
@@ -285,7 +348,8 @@ impl GroupArguments {
 impl PluginCommand {
     pub fn run(self) -> Exit {
         print_cluster_answer(match self {
-            Self::Explain { group, file, json, cluster } => {
+            Self::Explain { group, file, json, format, cluster } => {
+                let json = json || format.is_json();
                 let group = group.unwrap_or_default();
                 let kind = if json { Document } else { Screen };
                 match file {
@@ -293,7 +357,15 @@ impl PluginCommand {
                     None => explain::of_group(&cluster, &group, json).map(kind),
                 }
             }
-            Self::Status { group, all_namespaces, watch, cluster } => cluster
+            Self::Status { group, all_namespaces, format, cluster, .. } if format.is_json() => {
+                cluster
+                    .with(async |session| match &group {
+                        Some(group) => Ok(status_json::of_group(session, group).await?.0),
+                        None => status_json::of_all(session, all_namespaces).await,
+                    })
+                    .map(|json| Output::json(&json))
+            }
+            Self::Status { group, all_namespaces, watch, cluster, .. } => cluster
                 .with(async |session| {
                     let once = async || match all_namespaces {
                         true => status::everywhere(session.clone()).await,
@@ -302,15 +374,7 @@ impl PluginCommand {
                     if watch { status::watch(once).await } else { once().await }
                 })
                 .map(Screen),
-            Self::Why(target) => {
-                match target.cluster.with(|session| why::why(session, &target.group)) {
-                    Ok((text, is_well)) if !is_well => {
-                        print_answer(Ok(Screen(text)));
-                        return Exit::InTheWay;
-                    }
-                    answer => answer.map(|(text, _)| Screen(text)),
-                }
-            }
+            Self::Why(target) => return target.why(),
             Self::Failover { group, to, to_twin, immediate, cluster } => paragraph(
                 cluster.with_group(&group, Changes, async |session, name| match to_twin {
                     true => twin::hand_over(session, name, immediate).await,
@@ -374,15 +438,22 @@ impl PluginCommand {
                     with_pods(&cluster, session, work).await.map(Screen)
                 })
             }
-            Self::Lines(target) => target.with(Reads, recovery::lines).map(Screen),
+            Self::Lines(target) => target.with(recovery::lines),
             Self::PrintUpgrade { mut wanted, cluster } => {
                 cluster.with_group(&wanted.group.clone(), Reads, async |session, name| {
                     wanted.group = name.into();
                     print_upgrade::print_upgrade(session, wanted).await
                 })
             }
-            Self::Approve { upgrade, step, cluster } => {
-                paragraph(cluster.with(|session| upgrade::approve(session, &upgrade, step)))
+            Self::Upgrade { wanted, format, cluster } => {
+                return match Release::read(*wanted) {
+                    Ok(release) => print_end(cluster.with(|session| release.run(session)), format),
+                    Err(error) => print_answer(Err(error)),
+                };
+            }
+            Self::Approve { upgrade, step, waiting, format, cluster } => {
+                let approve = |session| upgrade::approve(session, &upgrade, step, waiting);
+                return print_end(cluster.with(approve), format);
             }
             Self::Abort { upgrade, cluster } => {
                 paragraph(cluster.with(|session| upgrade::abort(session, &upgrade)))
@@ -390,15 +461,14 @@ impl PluginCommand {
             Self::Retry { upgrade, cluster } => {
                 paragraph(cluster.with(|session| upgrade::retry(session, &upgrade)))
             }
-            Self::Retire { group, delete, accept, expire_backups, cluster } => {
-                cluster.with_group(&group, Reads, async |session, name| {
+            Self::Retire { group, delete, accept, expire_backups, format, cluster } => cluster
+                .with_group(&group, Reads, async |session, name| {
                     if expire_backups {
                         retire::expire_backups(&session, name).await?;
                     }
-                    retire::retire(session, name, delete, typed(accept)).await.map(Screen)
-                })
-            }
-            Self::Connect(target) => target.with(Reads, connect::connect).map(Screen),
+                    Ok(format.of(retire::retire(session, name, delete, typed(accept)).await?))
+                }),
+            Self::Connect(target) => target.with(connect::connect),
             Self::Sql { group, read, on, database, query, cluster } => {
                 let effect = if read { Reads } else { Changes };
                 let place = cluster.with_group(&group, effect, async |session, name| {
@@ -431,6 +501,10 @@ async fn with_pods<T>(
     let answer = work(session, pods.clone()).await;
     pods.close();
     answer
+}
+
+fn print_end(ended: Result<ReleaseReport, String>, format: OutputFormat) -> Exit {
+    print_verdict(ended.map(|ended| (format.of(ended.answer()), ended.outcome.exit())))
 }
 
 /// Wraps an answer that is one paragraph.

@@ -2,7 +2,7 @@
 //! and wait for its end.
 
 use super::{
-    KubeSession, Output,
+    Answer, KubeSession, Output,
     change::change,
     conditions::condition,
     diagnosis::OperatorState,
@@ -153,19 +153,21 @@ async fn reach(session: &KubeSession, group: &AvailabilityGroup, at: Timestamp) 
 }
 
 /// Lists the lines of backups, as the group's backup pod or its restore has found them.
-pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
+pub async fn lines(session: KubeSession, name: &str) -> Result<Answer, String> {
     let group: AvailabilityGroup = session.find(name).await?;
     let status = group.status.clone().unwrap_or_default();
     if let Some(refusal) = condition(&status, ConditionType::Ready)
         .filter(|ready| ready.reason == Reason::SeveralLines.as_str())
     {
-        return Ok(as_paragraph(&refusal.message));
+        let json = json!({ "lines": null, "message": refusal.message });
+        return Ok(Answer { text: as_paragraph(&refusal.message), json });
     }
     policy(&group)?;
     let backup = status.backup.filter(|backup| !backup.lines.is_empty());
     let backup = backup.ok_or_else(|| {
         format!("the bucket of {name} has not been listed yet; see condition Recoverable")
     })?;
+    let json = json!({ "current": backup.line, "lines": backup.lines });
     let mut rows = vec![["LINE", "NAMESPACE", "FROM", "TO", "PARENT", "GROUP"].map(String::from)];
     let has_predecessors = backup.lines.iter().any(|line| line.group.is_some());
     for line in backup.lines {
@@ -183,7 +185,7 @@ pub async fn lines(session: KubeSession, name: &str) -> Result<String, String> {
         let last = if has_predecessors { format!("{parent:<8}  {group}") } else { parent };
         format!("{line:<8}  {namespace:<width$}  {from:<20}  {to:<20}  {last}\n")
     };
-    Ok(rows.into_iter().map(row).collect())
+    Ok(Answer { text: rows.into_iter().map(row).collect(), json })
 }
 
 /// Adds a restored database to a group and waits for it. Without a database, returns the manifest

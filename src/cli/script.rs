@@ -4,7 +4,7 @@
 use super::{
     Exit,
     job::{self, last_words, say},
-    print_upgrade::assignment,
+    next_version::assignment,
 };
 use crate::sql::{
     Secret, Tcp,
@@ -28,6 +28,9 @@ pub struct ScriptArguments {
     /// Value of a variable in the files
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     variable: Vec<(String, String)>,
+    /// Last migration that the database had before its history began
+    #[arg(long, value_name = "NAME")]
+    baseline: Option<String>,
     /// Expected SHA-256 of all files and variables; nothing runs on a mismatch
     #[arg(long, value_name = "HEX")]
     sha256: String,
@@ -114,7 +117,8 @@ pub fn run(arguments: &ScriptArguments) -> Exit {
 fn prepared(arguments: &ScriptArguments) -> Result<(ParsedScript, Order), String> {
     let files = files(&arguments.folder)?;
     let variables = arguments.variable.iter().cloned().collect();
-    let script = ParsedScript::read(files, &arguments.file, &variables)
+    let baseline = arguments.baseline.as_deref();
+    let script = ParsedScript::read(files, &arguments.file, &variables, baseline)
         .map_err(|faults| format!("nothing was run: {}", faults.join("\n")))?;
     if !script.sha256.eq_ignore_ascii_case(&arguments.sha256) {
         return Err(format!(

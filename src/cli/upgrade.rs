@@ -3,8 +3,10 @@
 use super::{
     KubeSession,
     change::change,
+    exit::print_progress,
     names,
-    upgrade_facts::{database_name, follows, ready_reason, was_discarded},
+    release::{ReleaseOutcome, ReleaseReport, Waiting, follow::Follower},
+    upgrade_facts::{database_name, follows, message, ready_reason, record, was_discarded},
 };
 use crate::{
     api::RollingUpgrade,
@@ -30,18 +32,64 @@ pub fn step(text: &str) -> Result<Approval, String> {
     found.ok_or_else(|| "expected Start, Script, Switch or Retire".into())
 }
 
-/// Approves a step of an upgrade.
+/// Approves a step of an upgrade. After a correction, it first waits until the next attempt has
+/// begun, for which an earlier approval would not count.
 pub async fn approve(
     session: KubeSession,
     argument: &str,
     step: Approval,
-) -> Result<String, String> {
-    let upgrade = names::upgrade(&session, argument).await?;
+    waiting: Waiting,
+) -> Result<ReleaseReport, String> {
+    let upgrade = Box::pin(names::upgrade(&session, argument)).await?;
+    let mut follower = Follower::of_present_script(&session, upgrade, waiting.timeout).await;
+    let may_go_on =
+        |it: &Follower<'_>| !has_ended(&it.upgrade) || it.present() != ReleaseOutcome::Open;
+    let in_time = follower.until(may_go_on).await?;
+    let is_decided = has_ended(&follower.upgrade) || follower.present() == ReleaseOutcome::Switched;
+    if !in_time || waiting.wait && is_decided && step != Approval::Retire {
+        return Ok(ReleaseReport::of(follower.present(), follower.upgrade));
+    }
+    Box::pin(add_approval(&session, argument, &follower.upgrade, step)).await?;
+    let name = follower.upgrade.name_any();
+    follower.upgrade = session.find(&name).await?;
+    let approved = format!("{step} is approved for {name}.");
+    if !waiting.wait {
+        let message = format!("{approved} {}", progress_hint(&session, &follower.upgrade));
+        return Ok(ReleaseReport::of(ReleaseOutcome::Started, follower.upgrade).saying(message));
+    }
+    print_progress(&approved);
+    let asks_for_switch = |it: &RollingUpgrade| {
+        (names::step(it), ready_reason(it))
+            == (UpgradeStep::Switching, Some(Reason::AwaitingApproval))
+            && !it.spec.approved.contains(&Approval::Switch)
+    };
+    let outcome = Box::pin(follower.outcome(asks_for_switch)).await?;
+    Ok(ReleaseReport::of(outcome, follower.upgrade))
+}
+
+/// Whether the last attempt was given up, and no other one has begun.
+fn has_ended(upgrade: &RollingUpgrade) -> bool {
+    record(upgrade)
+        .is_some_and(|it| matches!(it.step, UpgradeStep::RollingBack | UpgradeStep::RolledBack))
+}
+
+async fn add_approval(
+    session: &KubeSession,
+    argument: &str,
+    upgrade: &RollingUpgrade,
+    step: Approval,
+) -> Result<(), String> {
     let name = &upgrade.name_any();
     let namespace = &session.namespace;
-    match names::step(&upgrade) {
+    match names::step(upgrade) {
         UpgradeStep::Succeeded => return Err(format!("nothing was changed: {name} has succeeded")),
-        UpgradeStep::RollingBack | UpgradeStep::RolledBack => {
+        UpgradeStep::Preflight if has_ended(upgrade) => {
+            let why = message(upgrade);
+            return Err(format!(
+                "nothing was changed: the next attempt of {name} cannot begin: {why}"
+            ));
+        }
+        _ if has_ended(upgrade) => {
             return Err(format!(
                 "nothing was changed: the attempt of {name} has ended, and an approval does not \
                  count for the next one. Once that has begun, approve again. To begin it: kubectl \
@@ -52,13 +100,13 @@ pub async fn approve(
     }
     let mut steps: Vec<_> =
         upgrade.spec.approved.iter().copied().filter(|other| *other != step).collect();
-    if is_old(&upgrade, step) {
+    if is_old(upgrade, step) {
         let first = |error: String| {
             format!(
                 "{step} was approved for an earlier attempt. Remove that approval first: {error}"
             )
         };
-        change(&session, &upgrade, json!({ "approved": steps })).await.map_err(first)?;
+        change(session, upgrade, json!({ "approved": steps })).await.map_err(first)?;
         let began = Instant::now();
         while is_old(&session.find(name).await?, step) {
             if began.elapsed() > APPROVAL_REMOVAL_TIMEOUT {
@@ -72,8 +120,8 @@ pub async fn approve(
         }
     }
     steps.push(step);
-    change(&session, &upgrade, json!({ "approved": steps })).await?;
-    Ok(format!("{step} is approved for {name}. {}", progress_hint(&session, &upgrade)))
+    change(session, upgrade, json!({ "approved": steps })).await?;
+    Ok(())
 }
 
 /// Whether an approval belongs to an earlier attempt. It counts again when it was taken out of the

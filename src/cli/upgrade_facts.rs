@@ -1,9 +1,16 @@
 //! What the commands read from a `RollingUpgrade`.
 
+use super::names;
 use crate::{
-    api::{RollingUpgrade, condition::find},
-    decide::upgrade::{Reason, Record},
-    model::condition::ConditionType,
+    api::{
+        RollingUpgrade,
+        condition::{find, is_true},
+    },
+    decide::{
+        observation::upgrade::UpgradeStep,
+        upgrade::{Reason, Record},
+    },
+    model::{condition::ConditionType, upgrade::ScriptStatus},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -13,6 +20,21 @@ pub(super) fn condition(upgrade: &RollingUpgrade, kind: ConditionType) -> Option
 
 pub(super) fn ready_reason(upgrade: &RollingUpgrade) -> Option<Reason> {
     condition(upgrade, ConditionType::Ready)?.reason.parse().ok()
+}
+
+pub(super) fn message(upgrade: &RollingUpgrade) -> &str {
+    condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |ready| &ready.message)
+}
+
+/// Whether users are on the new version.
+pub(super) fn is_switched(upgrade: &RollingUpgrade) -> bool {
+    use UpgradeStep::{Retiring, Soaking, Succeeded};
+    matches!(names::step(upgrade), Soaking | Retiring | Succeeded)
+        && condition(upgrade, ConditionType::Ready).is_some_and(is_true)
+}
+
+pub(super) fn script_status(upgrade: &RollingUpgrade) -> Option<&ScriptStatus> {
+    upgrade.status.as_ref()?.script.as_ref()
 }
 
 /// The name that stays the same through the upgrade, if it has one.

@@ -5,7 +5,9 @@ use super::{
     KubeSession, diagnosis, names,
     screen::{as_paragraph, wrapped},
     session::in_words,
-    upgrade_facts::{condition, database_name, follows, ready_reason, record, was_discarded},
+    upgrade_facts::{
+        condition, database_name, follows, message, ready_reason, record, was_discarded,
+    },
 };
 use crate::{
     api::{
@@ -93,10 +95,6 @@ pub(super) fn paragraph(upgrade: &RollingUpgrade) -> String {
     as_paragraph(&format!("Upgrade {name}, {step}: {}{turn}", message(upgrade)))
 }
 
-fn message(upgrade: &RollingUpgrade) -> &str {
-    condition(upgrade, ConditionType::Ready).map_or("not reconciled yet", |ready| &ready.message)
-}
-
 fn read_only_time(upgrade: &RollingUpgrade, now: Timestamp) -> Option<String> {
     let status = upgrade.status.as_ref()?;
     // The record has the limit with which the attempt began.
@@ -149,7 +147,6 @@ fn your_turn(upgrade: &RollingUpgrade) -> Option<String> {
         (UpgradeStep::RolledBack, Reason::RolledBack) | (_, Reason::RehearsalFailed) => {
             format!("correct the script; or correct the data, then {}", command("retry"))
         }
-        (UpgradeStep::RolledBack, Reason::Emptying) => return None,
         _ if holds(ConditionType::Stalled) => return reason.remedy().map(Into::into),
         _ if only_copies(upgrade).is_some() => {
             format!("see what only the old version has, or may have: {}", command("retire"))

@@ -146,9 +146,8 @@ impl Kube {
         name: &str,
     ) -> Result<Option<(Data, String)>, Error> {
         let Some(map) = self.get::<ConfigMap>(namespace, name).await? else { return Ok(None) };
-        let texts = map.data.into_iter().flatten().map(|(name, text)| (name, text.into_bytes()));
-        let binary = map.binary_data.into_iter().flatten().map(|(name, bytes)| (name, bytes.0));
-        Ok(Some((texts.chain(binary).collect(), map.metadata.resource_version.unwrap_or_default())))
+        let version = map.metadata.resource_version.clone().unwrap_or_default();
+        Ok(Some((crate::api::files_of(map), version)))
     }
 
     /// The pull Secrets of a service account. `None`: it does not exist.

@@ -53,7 +53,8 @@ const FREE: &[&str] = &[
     "logins.databases.name logins.databases.roles readOnly.allowedLogins readOnly.startDeadline \
      verify.database \
      verify.query verify.expect",
-    "script.configMap.name script.configMap.files script.configMap.database script.configMap.variables",
+    "script.configMap.name script.configMap.files script.configMap.database script.configMap.variables \
+     script.configMap.baseline",
     "databases.name databases.restoreFrom.database databases.restoreFrom.pointInTime",
     // Groups and Services of the same namespace.
     "availabilityGroup target leader twin.firstLeader traffic.service traffic.database",

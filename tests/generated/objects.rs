@@ -62,7 +62,7 @@ fn script_jobs(stage: &Group) -> [Value; 2] {
     let template =
         json!({ "ttlSecondsAfterFinished": 0, "template": { "metadata": null, "spec": pod } });
     let own = resources::upgrade::own::job(&run, template.as_object().unwrap(), None);
-    [resources::upgrade::script_job(&run, "files", &[], &Default::default()), own]
+    [resources::upgrade::script_job(&run, "files", &[], &Default::default(), None), own]
 }
 
 /// The operator takes a missing Job for one that has to be started, and would run the script again.

@@ -46,14 +46,18 @@ fn check_script(input: &[u8]) -> bool {
         let (name, content) = file.split_at(file.iter().position(|byte| *byte == b'\n')? + 1);
         Some((String::from_utf8_lossy(name).trim().to_owned(), content))
     });
-    let script =
-        match ParsedScript::read(files.clone(), &[], &[("env".into(), "it's]".into())].into()) {
-            Ok(script) => script,
-            Err(faults) => {
-                assert!((1..=11).contains(&faults.len()), "{faults:?}");
-                return false;
-            }
-        };
+    let script = match ParsedScript::read(
+        files.clone(),
+        &[],
+        &[("env".into(), "it's]".into())].into(),
+        None,
+    ) {
+        Ok(script) => script,
+        Err(faults) => {
+            assert!((1..=11).contains(&faults.len()), "{faults:?}");
+            return false;
+        }
+    };
     let given: BTreeSet<_> =
         files.map(|(name, _)| name).filter(|name| quorate::sql::script::counts(name)).collect();
     let mut named: Vec<_> =

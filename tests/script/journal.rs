@@ -1,7 +1,7 @@
-//! Repeated runs of the same attempt of an upgrade.
+//! Repeated runs of the same attempt of an upgrade, and runs of later releases.
 
 use crate::stage::{COMPLETION, Stage};
-use quorate::sql::script::ParsedScript;
+use quorate::sql::script::{Order, ParsedScript};
 
 const ONE: (&str, &str) = ("1.sql", "INSERT INTO dbo.log (word) VALUES (N'one')");
 const TWO: (&str, &str) = (
@@ -64,15 +64,30 @@ async fn a_file_that_was_changed_after_it_was_done_is_refused() {
     assert_eq!(stage.words().await, ["one"]);
 }
 
+/// The operator's marks for the next release on the same data.
+async fn next_release(stage: &Stage) -> Order {
+    stage.set("quorate_stage", "77aa/1").await;
+    Order { attempt: "77aa/1".into(), ..stage.order() }
+}
+
 #[tokio::test(start_paused = true)]
-async fn a_journal_of_another_attempt_came_with_the_copy_and_means_nothing() {
+async fn a_later_release_runs_only_its_new_files_and_nothing_if_an_old_one_was_changed() {
     let stage = Stage::promoted().await;
-    let hash = ParsedScript::new([ONE]).unwrap().files[0].sha256.clone();
-    stage.set("quorate_file:1.sql", &format!("6f1c/0 {hash} done")).await;
-    stage.set("quorate_file:2.sql", &format!("6f1c/0 {hash} started")).await;
-    stage.set("quorate_script_done", "6f1c/0/bb").await;
-    stage.run(&[ONE, TWO]).await.fine();
+    stage.run(&[ONE]).await.fine();
+    let next = next_release(&stage).await;
+    let error = stage.run_as(&next, &[("1.sql", "SELECT 1"), TWO]).await.error();
+    assert!(error.starts_with("nothing was run: 1.sql was changed after it had run"), "{error}");
+    assert_eq!(stage.words().await, ["one"]);
+    stage.run_as(&next, &[ONE, TWO]).await.fine();
     assert_eq!(stage.words().await, ["one", "two", "more"]);
-    assert_eq!(stage.property("quorate_script_done").await, COMPLETION);
-    assert_eq!(stage.property("quorate_file:1.sql").await, format!("6f1c/1 {hash} done"));
+    assert!(stage.property("quorate_file:1.sql").await.starts_with("6f1c/1 "));
+}
+
+#[tokio::test(start_paused = true)]
+async fn files_that_a_person_has_finished_do_not_run_in_the_next_release() {
+    let stage = Stage::promoted().await;
+    stage.run(&[("1.sql", "SELECT 1 / 0"), TWO]).await.error();
+    let three = ("3.sql", "INSERT INTO dbo.log (word) VALUES (N'three')");
+    stage.run_as(&next_release(&stage).await, &[ONE, TWO, three]).await.fine();
+    assert_eq!(stage.words().await, ["three"]);
 }

@@ -252,7 +252,7 @@ async fn a_step_is_approved_by_command_and_for_the_next_attempt_again() {
     let (stage, user) = Stage::staged(Setup::new(969), "SELECT 1 / 0;\nGO\n").await;
     stage.upgrade(|spec| spec["approvals"] = json!({ "start": "Manual" }));
     assert!(stage.comes_to("ReadyForUpgrade").await);
-    let approve = || approve(person(&stage), "shop-v2", step("start").unwrap());
+    let approve = || approve(person(&stage), "shop-v2", step("start").unwrap(), Default::default());
     approve().await.unwrap();
     assert_eq!(stage.is_over_within(seconds(120)).await, "RolledBack");
     stage.with(

@@ -13,6 +13,7 @@ pub mod log_backups;
 mod logins;
 mod only_copies;
 mod own_commits;
+mod pipelines;
 mod placement;
 mod policies;
 pub mod printed;
@@ -155,6 +156,21 @@ async fn a_script_that_fails_gives_users_their_writers_back_within_five_seconds(
     assert!(told.contains("01-invoice.sql") && told.contains("8134"), "{told}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_statement_that_outlasts_every_reconcile_holds_up_the_next_one_only_once() {
+    budget(70_000);
+    let (stage, user) = Stage::staged(Setup::new(12_606), SCRIPT).await;
+    // The script's user is dropped in each database, which takes this long with a hundred.
+    stage.host.door().slow_down("DROP USER", Duration::from_millis(1_200));
+    stage.upgrade(|_| {});
+    assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
+    let steps = stage.rolling_upgrade()["status"]["steps"].clone();
+    let retiring = steps.as_array().unwrap().iter().find(|step| step["name"] == "Retiring");
+    assert!(stage.host.door().has_slowed());
+    assert!(retiring.unwrap()["took"].as_i64().unwrap() < 4_000, "{steps}");
+    stage.ends_on_one_side(user).await;
+}
+
 /// The script fails in an upgrade that asks the user what to do then. Production stays as it is.
 async fn paused(seed: u64) -> (Stage, Writer) {
     let (stage, user) = Stage::staged(Setup::new(seed), "SELECT 1 / 0;\nGO\n").await;
@@ -180,12 +196,18 @@ async fn a_script_that_failed_can_be_brought_to_its_end_by_hand() {
         .await;
     stage.check(late.is_err(), "production takes writes meanwhile");
     let rest = SCRIPT.split("GO").next().unwrap();
-    stage.connection("person", "orders-v2-rw.shop.svc").run(rest).await.unwrap();
+    let person = stage.connection("person", "orders-v2-rw.shop.svc");
+    person.run(rest).await.unwrap();
+    // As if the runner had failed before its first entry.
+    person.run("EXEC sys.sp_dropextendedproperty N'quorate_file:01-invoice.sql'").await.unwrap();
     stage.upgrade(|spec| {
         spec["script"]["onFailure"] = "Pause".into();
         spec["approved"] = json!(["Script"]);
     });
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
+    let journal = "SELECT name FROM orders.sys.extended_properties WHERE name LIKE N'%.sql'";
+    let noted = stage.as_administrator(&stage.primary_of("orders-v2"), journal).await.unwrap();
+    assert_eq!(noted, ["quorate_file:01-invoice.sql"]);
     stage.ends_on_one_side(user).await;
 }
 
@@ -543,8 +565,9 @@ async fn migrations_of_flyway_run_in_its_order_with_the_variables_of_the_spec() 
         ]);
     });
     assert!(stage.comes_to("ReadyForUpgrade").await);
-    let order = json!({ "files": ["V1__a.sql", long, "V10__c.sql"], "skipped": ["U1__a.sql"] });
-    assert_eq!(stage.rolling_upgrade()["status"]["script"], order);
+    let script = stage.rolling_upgrade()["status"]["script"].clone();
+    assert_eq!(script["files"], json!(["V1__a.sql", long, "V10__c.sql"]));
+    assert_eq!((&script["skipped"], &script["pending"]), (&json!(["U1__a.sql"]), &json!(3)));
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded", "{}", told(&stage));
     stage.ends_on_one_side(user).await;
 }

@@ -210,6 +210,7 @@ fn script(validator: &mut Validator, script: &spec::Script) -> Option<Script> {
                 database,
                 files: files.files.clone(),
                 variables: variables(validator, files),
+                baseline: files.baseline.clone(),
             })
         }
         (None, Some(job)) => Some(Script::Job(job.template.clone())),

@@ -246,7 +246,12 @@ pub struct ScriptFiles {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000), inner(length(min = 1, max = 253)))]
     pub files: Vec<String>,
-    /// Initial database for every file. Default: production's first database by name.
+    /// The last migration that the database already had when Quorate ran its first one. Files up to
+    /// this one never run. Default: none, so every file runs that is not in the database's history.
+    #[schemars(length(min = 1, max = 253))]
+    pub baseline: Option<String>,
+    /// Initial database for every file, which also keeps the history of migrations. Default:
+    /// production's first database by name.
     #[schemars(length(min = 1, max = 128))]
     pub database: Option<String>,
     /// Values for `$(name)`, `${name}` and `$name$` in the files, such as `environment: prod`. They

@@ -22,7 +22,8 @@ pub struct RollingUpgradeStatus {
     pub conditions: Vec<Condition>,
     /// The current step.
     pub step: Option<String>,
-    /// Attempt number. Increases when the upgrade restarts after a fix.
+    /// The attempt that this status describes. It increases as soon as the operator sees a
+    /// correction after a rollback.
     pub attempt: Option<i32>,
     /// How this attempt gets the databases to the stage.
     pub transport: Option<TransportKind>,
@@ -37,7 +38,7 @@ pub struct RollingUpgradeStatus {
     pub endpoints: Vec<EndpointStatus>,
     /// Production's read-only period.
     pub read_only: Option<ReadOnlyStatus>,
-    /// The files of `spec.script.configMap`.
+    /// The script that this status describes.
     pub script: Option<ScriptStatus>,
     /// The last rehearsal of this attempt.
     pub rehearsal: Option<RehearsalStatus>,

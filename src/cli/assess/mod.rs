@@ -6,6 +6,7 @@ mod source;
 use super::{
     Output,
     exit::{Exit, print_answer, print_cluster_answer, print_progress},
+    output::OutputFormat,
 };
 use crate::{
     api::{self, v1alpha1::availability_group::Edition},
@@ -14,6 +15,7 @@ use crate::{
     sql::{Dial, Tcp, assess::SourceDatabase},
 };
 use jiff::Timestamp;
+use serde_json::json;
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -42,6 +44,8 @@ pub struct AssessArguments {
     /// Edition of the new group; defaults to the source's
     #[arg(long, value_parser = edition)]
     edition: Option<Edition>,
+    #[command(flatten)]
+    format: OutputFormat,
 }
 
 fn edition(text: &str) -> Result<Edition, &'static str> {
@@ -61,7 +65,16 @@ pub fn run(arguments: &AssessArguments) -> Exit {
         Ok(answer) => answer,
         Err(error) => return print_cluster_answer(Err(error)),
     };
-    if print_answer(Ok(Output::Document(text))) != Exit::Done {
+    let under = |heading| findings.0.get(&heading).cloned().unwrap_or_default();
+    let output = match arguments.format.is_json() {
+        true => Output::json(&json!({
+            "willNotWork": under(Heading::Blocked), "notChecked": under(Heading::Unknown),
+            "needsAPerson": under(Heading::Manual), "inTheManifest": under(Heading::Carried),
+            "manifests": text,
+        })),
+        false => Output::Document(text),
+    };
+    if print_answer(Ok(output)) != Exit::Done {
         return Exit::Failed;
     }
     let counts = [Heading::Blocked, Heading::Unknown, Heading::Manual]

@@ -9,7 +9,7 @@ mod deletion;
 mod leftover;
 
 use super::{
-    KubeSession,
+    Answer, KubeSession,
     change::change,
     conditions::condition,
     force::Accept,
@@ -45,7 +45,7 @@ pub async fn retire(
     name: &str,
     deletes: bool,
     accept: impl Accept,
-) -> Result<String, String> {
+) -> Result<Answer, String> {
     let online: AvailabilityGroup = session.find(name).await?;
     if names::role(&online) == Some(GroupRole::Retired) {
         return Err(format!(
@@ -57,7 +57,7 @@ pub async fn retire(
     let old = oldest_version(&online, &groups).ok_or_else(|| {
         format!(
             "{name} has no spec.stageOf, so no version is known that it has replaced. If an \
- upgrade is under way, wait until it has succeeded"
+             upgrade is under way, wait until it has succeeded"
         )
     })?;
     let old_group = groups.iter().find(|group| group.name_any() == old);
@@ -81,8 +81,13 @@ pub async fn retire(
         leftover.used_by = user.map(|(title, _)| title.clone());
     }
     leftovers.extend(labelled);
+    let loss = deletion::loss(old_group, &leftovers).filter(|_| !deletes && !leftovers.is_empty());
+    let object = |it: &Leftover| json!({ "kind": it.resource.kind, "name": it.name(), "keptFor": it.used_by });
+    let objects = Vec::from_iter(leftovers.iter().map(object));
+    let json = json!({ "group": old, "deleted": deletes, "objects": objects, "wouldBeLost": loss });
     if leftovers.is_empty() {
-        return Ok(format!("nothing is left of {old} in the cluster\n{}", about_backups(&online)));
+        let text = format!("nothing is left of {old} in the cluster\n{}", about_backups(&online));
+        return Ok(Answer { text, json });
     }
     if deletes {
         let is_needless = async || upgrades_unless_needed(&session, name, old).await.map(drop);
@@ -94,7 +99,6 @@ pub async fn retire(
         out += &format!("  {}{}\n", leftover.title(), stays.unwrap_or_default());
     }
     if !deletes {
-        let loss = deletion::loss(old_group, &leftovers);
         out.extend(loss.map(|loss| as_paragraph(&format!("Would be lost: {loss}."))));
         let namespace = &session.namespace;
         let database = database_name(&online);
@@ -104,7 +108,7 @@ pub async fn retire(
         );
         out += &as_paragraph(&how);
     }
-    Ok(out + &about_backups(&online))
+    Ok(Answer { text: out + &about_backups(&online), json })
 }
 
 /// The upgrades that have replaced `old`. Fails if the group `online` cannot do without it now.

@@ -4,6 +4,7 @@ mod act;
 mod conditions;
 mod dry_run;
 mod finalizer;
+mod history;
 mod logins;
 mod metrics;
 mod objects;

@@ -75,8 +75,8 @@ impl<'a> ObjectWriter<'a> {
         let login = runner(&distributed::attempt(&desired.name, self.attempt));
         let run = ScriptRun { desired, attempt: self.attempt, stage, login: &login, order };
         let job = match &desired.script {
-            Script::Files { config_map, files, variables, .. } => {
-                upgrade::script_job(&run, config_map, files, variables)
+            Script::Files { config_map, files, variables, baseline, .. } => {
+                upgrade::script_job(&run, config_map, files, variables, baseline.as_deref())
             }
             Script::Job(template) => {
                 let of_account = match upgrade::own::account_to_read(stage, template) {

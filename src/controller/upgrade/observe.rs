@@ -1,8 +1,9 @@
 //! Builds the observation of an upgrade.
 
 use super::{
-    dry_run::DryRuns, logins::Logins, observed::ObservedUpgrade, script::ScriptReader,
-    slot::SlotObserver, traffic, transfer::TransferObserver, verify::VerifyQueries,
+    dry_run::DryRuns, history::HistoryReader, logins::Logins, observed::ObservedUpgrade,
+    script::ScriptReader, slot::SlotObserver, traffic, transfer::TransferObserver,
+    verify::VerifyQueries,
 };
 use crate::{
     api::{self, RollingUpgrade},
@@ -35,11 +36,13 @@ use crate::{
         upgrade::{self as model, DesiredUpgrade},
     },
     resources::{OWN_IMAGE, upgrade::job_name},
+    sql::script::ParsedScript,
 };
 use futures::future::join;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::{Discriminant, discriminant},
+    sync::Arc,
     time::Duration,
 };
 use tokio::time::Instant;
@@ -58,7 +61,7 @@ struct Surroundings {
     unselected: BTreeSet<String>,
     /// The script as it is now.
     script: ScriptFacts,
-    script_files: Option<model::ScriptStatus>,
+    script_files: Option<Arc<ParsedScript>>,
 }
 
 /// What earlier passes have observed.
@@ -78,6 +81,7 @@ pub struct Observer {
     /// When the certificates were compared, and what was wrong.
     certificate: Option<(Instant, Option<CertificateProblem>)>,
     script: ScriptReader,
+    history: HistoryReader,
     dry_runs: DryRuns,
     /// When the verification began, and its queries.
     verification: Option<(i64, VerifyQueries)>,
@@ -177,7 +181,8 @@ impl Observer {
             database,
             dry_run: None,
             script: surroundings.script,
-            script_files: surroundings.script_files,
+            script_files: object.status.as_ref().and_then(|status| status.script.clone()),
+            history: None,
             job,
             job_has_other_image,
             transfer: None,
@@ -190,6 +195,10 @@ impl Observer {
             desired,
             approver: api::approver(object).map(Into::into),
         };
+        if let Some(script) = &surroundings.script_files {
+            let production = instances.get(&Slot::Production);
+            Box::pin(self.history.observe(&mut observation, script, production)).await;
+        }
         let of_stage = instances.get(&Slot::Stage);
         observation.transfer =
             Box::pin(self.transfer.observe(shared, &observation, of_stage, failing)).await;

@@ -5,16 +5,14 @@ use crate::{
     decide::upgrade::observation::ScriptFacts,
     model::{
         name::hash,
-        upgrade::{DesiredUpgrade, Script, ScriptStatus},
+        upgrade::{DesiredUpgrade, Script},
     },
     sql::script::ParsedScript,
 };
 use serde_json::Value;
+use std::sync::Arc;
 
-/// Most names in a list of the status.
-const MAX_NAMES: usize = 1_000;
-
-type Checked = (ScriptFacts, Option<ScriptStatus>);
+type Checked = (ScriptFacts, Option<Arc<ParsedScript>>);
 
 /// Parses each version of a ConfigMap once.
 #[derive(Default)]
@@ -26,13 +24,18 @@ pub struct ScriptReader {
 impl ScriptReader {
     pub async fn read(&mut self, shared: &Shared, desired: &DesiredUpgrade) -> Checked {
         let without_files = match &desired.script {
-            Script::Files { config_map, files, variables, .. } => {
+            Script::Files { config_map, files, variables, baseline, .. } => {
                 match shared.kube.files(&desired.namespace, config_map).await {
                     Ok(Some((found, version))) => {
                         let (files, variables) = (files.clone(), variables.clone());
-                        let parse = move || match ParsedScript::read(found, &files, &variables) {
-                            Ok(script) => ready(script),
-                            Err(faults) => (ScriptFacts::Wrong(faults.join("; ")), None),
+                        let baseline = baseline.clone();
+                        let parse = move || {
+                            checked(ParsedScript::read(
+                                found,
+                                &files,
+                                &variables,
+                                baseline.as_deref(),
+                            ))
                         };
                         return self.once((desired.script.clone(), version), parse).await;
                     }
@@ -70,10 +73,11 @@ impl ScriptReader {
     }
 }
 
-fn ready(script: ParsedScript) -> Checked {
-    let files = script.files.into_iter().map(|file| file.name).take(MAX_NAMES).collect();
-    let skipped = script.skipped.into_iter().take(MAX_NAMES).collect();
-    (ScriptFacts::Ready(script.sha256), Some(ScriptStatus { files, skipped }))
+fn checked(parsed: Result<ParsedScript, Vec<String>>) -> Checked {
+    match parsed {
+        Ok(script) => (ScriptFacts::Ready(script.sha256.clone()), Some(Arc::new(script))),
+        Err(faults) => (ScriptFacts::Wrong(faults.join("; ")), None),
+    }
 }
 
 /// What the template of a Job lacks. The user has to name the service account, so that the Job

@@ -13,14 +13,14 @@ use crate::{
     decide::{
         observation::upgrade::UpgradeStep,
         upgrade::{
-            Plan, Reason, Record, UpgradeObservation, left_behind,
-            observation::SlotFacts,
+            Plan, Reason, Record, UpgradeObservation, is_corrected, left_behind,
+            observation::{ScriptFacts, SlotFacts},
             online,
             rehearsal::{RehearsalOutcome, RehearsalPhase},
             transport::{self, CopyProgress},
         },
     },
-    model::{self, DatabaseName},
+    model::{self, DatabaseName, upgrade::ScriptStatus},
 };
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -39,6 +39,11 @@ pub fn status(
     let before =
         object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let generation = object.metadata.generation.unwrap_or_default();
+    // After a correction, everything in the status is about the attempt that is to come.
+    let is_over =
+        |record: &&Record| record.cutover.leader().is_none() && is_corrected(observation, record);
+    let attempt = record.map_or(1, |record| record.attempt + u32::from(is_over(&record)));
+    let record = record.filter(|record| !is_over(record));
     let step = UpgradeStep::of(record);
     let own = record.filter(|record| record.cutover.leader().is_none());
     let left = record.and_then(|record| left_behind::in_words(observation, record));
@@ -52,17 +57,13 @@ pub fn status(
         observed_generation: Some(generation),
         conditions: Vec::new(),
         step: Some(step.to_string()),
-        attempt: record.and_then(|record| i32::try_from(record.attempt).ok()),
+        attempt: attempt.try_into().ok(),
         transport: own.map(|record| record.inputs.transport),
         downtime: production.is_some_and(|group| !group.serves_reads_when_fenced()),
         online: online(observation).map(|slot| observation.slot(slot).name().into()),
         endpoints: endpoints(observation),
         read_only: record.and_then(|record| read_only(record, observation.at)),
-        // Later changes of the ConfigMap are not what this attempt has run.
-        script: match record.is_none_or(Record::is_preparing) {
-            true => observation.script_files.clone(),
-            false => object.status.as_ref().and_then(|status| status.script.clone()),
-        },
+        script: script(object, observation, record),
         rehearsal: record.and_then(|record| rehearsal(record, observation.at)),
         restore_point: own.and_then(|record| restore_point(object, observation, record)),
         databases: own.map(|record| databases(observation, record)).unwrap_or_default(),
@@ -75,6 +76,26 @@ pub fn status(
     let conditions = conditions::all(observation, record, plan.reason, &message, &status);
     status.conditions = renew(before, conditions, generation, wall);
     status
+}
+
+/// The script as it is now, until an attempt can no longer take changes.
+fn script(
+    object: &RollingUpgrade,
+    observation: &UpgradeObservation,
+    record: Option<&Record>,
+) -> Option<ScriptStatus> {
+    let before = object.status.as_ref().and_then(|status| status.script.as_ref());
+    let (files, hash) = match (record.filter(|record| !record.is_preparing()), &observation.script)
+    {
+        // The record of a follower does not take corrections.
+        (Some(record), _) if record.cutover.leader().is_some() => return before.cloned(),
+        (Some(record), _) => (before, &record.inputs.script),
+        (None, ScriptFacts::Ready(hash)) => (observation.script_files.as_ref(), hash),
+        (None, _) => return None,
+    };
+    let files = files.filter(|files| files.sha256.as_ref().is_none_or(|own| own == hash));
+    let sha256 = Some(hash.clone());
+    (!hash.is_empty()).then(|| ScriptStatus { sha256, ..files.cloned().unwrap_or_default() })
 }
 
 /// The status of an upgrade for which the operator does nothing.

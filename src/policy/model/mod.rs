@@ -22,6 +22,7 @@ pub mod lsn;
 pub mod managed;
 mod message;
 pub mod metadata;
+pub mod migration;
 pub mod moment;
 pub mod name;
 pub mod passwords;

@@ -336,11 +336,20 @@ pub const COPY_CONTAINER: &str = "quorate-copy";
 /// The init container in which a user's own Job waits for the stage.
 pub const WAIT_CONTAINER: &str = "quorate-wait";
 
-/// The names of a script's files, up to 1000 in each list.
+/// The script that a status describes. Each list has up to 1000 names.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ScriptStatus {
-    /// Files to run, in order.
+    /// Hash of the files with their settings, or of the Job's template.
+    pub sha256: Option<String>,
+    /// Files to run, in order, without those that the database has had.
+    #[serde(default)]
     pub files: Vec<String>,
+    /// Number of new migrations and changed repeatable files. Absent: the database's history has
+    /// not been read, or the files do not fit it.
+    pub pending: Option<i32>,
+    /// Why the files do not fit the database's history, or that there is no such database.
+    pub conflict: Option<String>,
     /// Skipped files, such as undo files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
@@ -360,6 +369,9 @@ pub enum Script {
         files: Vec<String>,
         #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
         variables: std::collections::BTreeMap<String, String>,
+        /// The last migration that the database had before its history began.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        baseline: Option<String>,
     },
     /// The spec of a Job that the user wrote.
     Job(

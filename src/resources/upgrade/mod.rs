@@ -167,6 +167,7 @@ pub fn script_job(
     config_map: &str,
     files: &[String],
     variables: &BTreeMap<String, String>,
+    baseline: Option<&str>,
 ) -> Value {
     let order = run.order;
     let seconds = run.desired.script_time.as_secs();
@@ -191,6 +192,7 @@ pub fn script_job(
         variables.iter().map(|(name, value)| verbatim(&format!("--variable={name}={value}"))),
     );
     arguments.extend(files.iter().map(|name| verbatim(&format!("--file={name}"))));
+    arguments.extend(baseline.map(|name| verbatim(&format!("--baseline={name}"))));
     arguments.extend(order.waits.iter().map(|id| format!("--wait={id}")));
     let mounts = [
         mount("script", SCRIPT),

@@ -86,20 +86,15 @@ impl Client {
         }
     }
 
-    /// Runs a batch to its end. Returns the number of rows in its answer, and the first of them.
+    /// Runs a batch to its end, and gives each row of its answer to `each`.
     pub(super) async fn run(
         &mut self,
         batch: &str,
         within: Option<Duration>,
-    ) -> Result<(u64, Option<Row>), BatchError> {
-        let mut rows = 0;
-        let mut first = None;
-        let each = |row| {
-            first.get_or_insert(row);
-            rows += 1;
-        };
+        each: impl FnMut(Row) + Send,
+    ) -> Result<(), BatchError> {
         match self.until.wait(within, self.session.stream(batch, each)).await {
-            Ok(Ok(())) => Ok((rows, first)),
+            Ok(Ok(())) => Ok(()),
             Ok(Err(tiberius::error::Error::Server(token))) => {
                 Err(BatchError::Refused(Box::new(token)))
             }

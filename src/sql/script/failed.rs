@@ -34,7 +34,7 @@ pub(super) fn message(place: &str, what: &str, rest: &str) -> String {
 }
 
 /// Says what was run of these files, what was not, and what to do.
-pub(super) fn rest(files: &[File], reached: Reached) -> String {
+pub(super) fn rest(files: &[&File], reached: Reached) -> String {
     let (done, open) = files.split_at(reached.files.min(files.len()));
     let mut run = names(done);
     let mut left = names(open);
@@ -58,7 +58,7 @@ pub(super) fn rest(files: &[File], reached: Reached) -> String {
     format!("Run: {}. Not run: {}. {remedy}", list(run), list(left))
 }
 
-fn names(files: &[File]) -> Vec<String> {
+fn names(files: &[&File]) -> Vec<String> {
     files.iter().map(|file| file.name.clone()).collect()
 }
 
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn what_was_run_and_what_was_not_is_named() {
         let after = |files, started, batches| {
-            rest(&three(), Reached { files, started, batches, spoilt: false })
+            rest(&Vec::from_iter(&three()), Reached { files, started, batches, spoilt: false })
         };
         assert_eq!(
             after(0, false, 0),

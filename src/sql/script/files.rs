@@ -1,7 +1,7 @@
 //! The files of a script: which ones belong to it, their order, and one hash over all of them.
 
 use super::{
-    ScriptBatch, names,
+    FileKind, ScriptBatch, names,
     split::{self, MAX_FAULTS},
     variables::Variables,
 };
@@ -16,10 +16,30 @@ const MAX_NAME_LENGTH: usize = 253;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
     pub name: String,
-    /// SHA-256 of its bytes, lower-case hex.
+    pub kind: FileKind,
+    /// SHA-256 of its text as UTF-8, with line feeds and no byte order mark, in lower-case hex.
     pub sha256: String,
+    /// The same of its bytes, as the journal has it up to format 5.
+    sha256_of_bytes: String,
     /// Its batches, in order.
     pub batches: Vec<ScriptBatch>,
+}
+
+impl File {
+    fn new(name: &str, kind: FileKind, bytes: &[u8], batches: Vec<ScriptBatch>) -> Self {
+        let text = encoding_rs::UTF_8.decode(bytes).0.replace("\r\n", "\n").replace('\r', "\n");
+        let [sha256, sha256_of_bytes] = [text.as_bytes(), bytes].map(|it| hex(&Sha256::digest(it)));
+        Self { name: name.into(), kind, sha256, sha256_of_bytes, batches }
+    }
+
+    /// The hashes that a journal may have for this content.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = &str> {
+        [self.sha256.as_str(), self.sha256_of_bytes.as_str()].into_iter()
+    }
+
+    pub(super) fn has_hash(&self, sha256: &str) -> bool {
+        self.hashes().any(|own| own == sha256)
+    }
 }
 
 /// A script whose files are all checked and can be run.
@@ -29,8 +49,10 @@ pub struct ParsedScript {
     pub files: Vec<File>,
     /// The names of `*.sql` files that do not run, such as undo files.
     pub skipped: Vec<String>,
-    /// [`sha256`] of the files, in which each variable counts as a file `$NAME.sql`, and the
-    /// nth listed name as a file `#n.sql`.
+    /// Whether a list gives the order, and not the names.
+    pub is_listed: bool,
+    /// [`sha256`] of the files, in which each variable counts as a file `$NAME.sql`, the nth listed
+    /// name as a file `#n.sql`, and the baseline as a file `@.sql`.
     pub sha256: String,
 }
 
@@ -39,15 +61,17 @@ impl ParsedScript {
     pub fn new<N: AsRef<str>, B: AsRef<[u8]>>(
         files: impl IntoIterator<Item = (N, B)>,
     ) -> Result<Self, Vec<String>> {
-        Self::read(files, &[], &BTreeMap::new())
+        Self::read(files, &[], &BTreeMap::new(), None)
     }
 
     /// Selects the files that run, and checks them. `listed` names them in their order; if it is
-    /// empty, their names decide. Errors: a sentence for each of the first faults.
+    /// empty, their names decide. The migrations up to `baseline` never run, so their statements
+    /// are not checked. Errors: a sentence for each of the first faults.
     pub fn read<N: AsRef<str>, B: AsRef<[u8]>>(
         files: impl IntoIterator<Item = (N, B)>,
         listed: &[String],
         given: &BTreeMap<String, String>,
+        baseline: Option<&str>,
     ) -> Result<Self, Vec<String>> {
         let (all, others): (BTreeMap<_, _>, BTreeMap<_, _>) = files
             .into_iter()
@@ -62,31 +86,49 @@ impl ParsedScript {
         let mut files = Vec::new();
         let mut faults = Vec::new();
         let mut seen = BTreeSet::new();
-        for (name, bytes) in sequence.into_iter().filter_map(|name| all.get_key_value(name)) {
+        let in_baseline = baseline.map_or(Ok(0), |last| count_up_to(&sequence, last))?;
+        let running = sequence.into_iter().filter_map(|name| all.get_key_value(name));
+        for (at, (name, bytes)) in running.enumerate() {
             faults.extend(check_name(name, seen.insert(name.to_ascii_lowercase())).err());
+            let kind = match names::kind(name) {
+                FileKind::Migration if at < in_baseline => FileKind::Baseline,
+                kind => kind,
+            };
+            let file = |batches| File::new(name, kind, bytes.as_ref(), batches);
             match split::batches(name, bytes.as_ref(), &mut variables) {
-                Ok(batches) => files.push(File {
-                    name: name.clone(),
-                    sha256: hex(&Sha256::digest(bytes)),
-                    batches,
-                }),
+                _ if kind == FileKind::Baseline => files.push(file(Vec::new())),
+                Ok(batches) => files.push(file(batches)),
                 Err(more) => faults.extend(more.iter().map(ToString::to_string)),
             }
         }
         if !faults.is_empty() {
             return Err(first_faults(faults));
         }
-        if files.iter().all(|file| file.batches.is_empty()) {
+        if baseline.is_none() && files.iter().all(|file| file.batches.is_empty()) {
             let fault = "*.sql: the files have no statement to run: a script needs at least one";
             return Err(vec![fault.into()]);
         }
-        let runs = |name: &String| files.iter().any(|file| file.name == *name);
-        let skipped = all.keys().filter(|name| !runs(name)).cloned().collect();
+        let running: BTreeSet<_> = files.iter().map(|file| &file.name).collect();
+        let skipped = all.keys().filter(|name| !running.contains(name)).cloned().collect();
         let contents = all.iter().map(|(name, bytes)| (name.clone(), bytes.as_ref()));
         let values = given.iter().map(|(name, value)| (format!("${name}.sql"), value.as_bytes()));
         let list = listed.iter().zip(1..).map(|(name, at)| (format!("#{at}.sql"), name.as_bytes()));
-        Ok(Self { files, skipped, sha256: sha256(contents.chain(values).chain(list)) })
+        let baseline = baseline.map(|name| ("@.sql".to_owned(), name.as_bytes()));
+        let sha256 = sha256(contents.chain(values).chain(list).chain(baseline));
+        Ok(Self { files, skipped, is_listed: !listed.is_empty(), sha256 })
     }
+}
+
+/// The number of files up to and including the baseline.
+fn count_up_to(sequence: &[&str], baseline: &str) -> Result<usize, Vec<String>> {
+    let is_it = |name: &&str| *name == baseline && names::kind(name) == FileKind::Migration;
+    let fault = || {
+        vec![format!(
+            "the baseline {baseline} is none of the migrations: name the last file that the \
+             database has already, or set no baseline"
+        )]
+    };
+    sequence.iter().position(is_it).map(|at| at + 1).ok_or_else(fault)
 }
 
 fn by_name<'a, B: AsRef<[u8]>>(
@@ -123,7 +165,7 @@ fn by_list<'a, B>(
     if faults.is_empty() { Ok(listed.iter().map(String::as_str).collect()) } else { Err(faults) }
 }
 
-fn first_faults(mut faults: Vec<String>) -> Vec<String> {
+pub(super) fn first_faults(mut faults: Vec<String>) -> Vec<String> {
     if faults.len() > MAX_FAULTS {
         faults.truncate(MAX_FAULTS);
         faults.push("there is more".into());
@@ -214,7 +256,7 @@ mod tests {
             ("U9__a.sql", "SELECT '"),
         ];
         let plain = ParsedScript::new(all).unwrap();
-        let given = ParsedScript::read(all, &[], &[("a".into(), "2".into())].into()).unwrap();
+        let given = ParsedScript::read(all, &[], &[("a".into(), "2".into())].into(), None).unwrap();
         assert_eq!(
             [&plain, &given].map(|it| it.files[1].batches[0].text.as_str()),
             ["SELECT 1", "SELECT 2"]
@@ -233,7 +275,7 @@ mod tests {
         ];
         let read = |listed: &str| {
             let listed: Vec<_> = listed.split(' ').map(String::from).collect();
-            ParsedScript::read(all, &listed, &BTreeMap::new())
+            ParsedScript::read(all, &listed, &BTreeMap::new(), None)
         };
         let script = read("1_a_down.sql 1_a.sql").unwrap();
         let names: Vec<_> = script.files.iter().map(|file| &file.name).collect();
@@ -250,6 +292,17 @@ mod tests {
         let empty = [("a.sql", "-- later\nGO\n"), ("b.sql", "")];
         assert!(ParsedScript::new(empty).unwrap_err()[0].contains("no statement to run"));
         assert!(ParsedScript::new([empty[0], ("b.sql", "SELECT 1")]).is_ok());
+    }
+
+    #[test]
+    fn migrations_up_to_the_baseline_are_not_checked_and_it_has_to_be_one_of_them() {
+        let all =
+            [("1.sql", ":setvar a 1\nALTER DATABASE d SET SINGLE_USER"), ("2.sql", "SELECT $(a)")];
+        let read = |baseline| ParsedScript::read(all, &[], &BTreeMap::new(), baseline);
+        assert!(read(None).is_err());
+        assert_eq!(read(Some("1.sql")).unwrap().files[1].batches[0].text, "SELECT 1");
+        assert_ne!(read(Some("1.sql")).unwrap().sha256, read(Some("2.sql")).unwrap().sha256);
+        assert!(read(Some("3.sql")).unwrap_err()[0].contains("none of the migrations"));
     }
 
     #[test]
@@ -272,7 +325,7 @@ mod tests {
             (&long, ""),
         ];
         let listed = [0, 2, 1, 3, 4].map(|at| bad[at].0.to_owned());
-        let faults = ParsedScript::read(files(&bad), &listed, &BTreeMap::new()).unwrap_err();
+        let faults = ParsedScript::read(files(&bad), &listed, &BTreeMap::new(), None).unwrap_err();
         assert_eq!(faults.len(), 4, "{faults:#?}");
         assert!(faults[0].starts_with("a.sql:1: unterminated string"), "{faults:#?}");
         assert!(

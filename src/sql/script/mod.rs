@@ -4,7 +4,8 @@
 //! | File | What it holds |
 //! |---|---|
 //! | `split.rs`, `directive.rs`, `tools.rs`, `variables.rs` | cuts a file into batches, as sqlcmd does; pure |
-//! | `files.rs`, `names.rs` | which files belong to the script, their order and their hash; pure |
+//! | `files.rs`, `names.rs`, `kind.rs` | which files belong to the script, their order and their hash; pure |
+//! | `history.rs` | which files the database has had, by its journal |
 //! | `outside_group.rs` | the statements that an availability group refuses; pure |
 //! | `statements.rs` | guard, lock and journal as T-SQL |
 //! | `client.rs` | the single session, which ends at its deadline and at SIGTERM |
@@ -19,7 +20,7 @@
 //! |---|---|---|
 //! | [`BARRIER`] | the token of the upgrade | the operator, on production after the fence has closed; the log carries it to the stage |
 //! | [`STAGE`] | the attempt | the operator as administrator, on the promoted stage |
-//! | [`JOURNAL`] and a file's name | attempt, SHA-256 of the file, `started` or `done` | the runner, before and after each file |
+//! | [`JOURNAL`] and a file's name | attempt, SHA-256 of the file, and `planned`, `started` or `done` | the runner: before the first file, and before and after this one |
 //! | [`DONE`] | the completion token | the runner, after the last file |
 //!
 //! [`STAGE`] is written when production's link is gone. Production therefore has at most the value
@@ -32,6 +33,8 @@ mod client;
 mod directive;
 mod failed;
 mod files;
+mod history;
+mod kind;
 mod names;
 mod order;
 mod outside_group;
@@ -43,6 +46,8 @@ mod variables;
 mod wait;
 
 pub use files::{File, ParsedScript, counts, sha256};
+pub use history::History;
+pub use kind::FileKind;
 pub use names::{folders, other_file};
 pub use order::{Order, target};
 pub use run::run;
@@ -51,7 +56,7 @@ pub use statements::set;
 pub use variables::Variables;
 pub use wait::{MAY_BEGIN, wait};
 
-use crate::decide::distributed::Mark;
+use crate::{decide::distributed::Mark, model::migration::JOURNAL};
 
 /// `program_name` of the runner's session. It identifies the session of an earlier run that has not
 /// ended.
@@ -61,7 +66,5 @@ pub const BARRIER: &str = Mark::Barrier.property();
 /// Extended property that holds the attempt. Only a promoted stage has it, and its value is unique
 /// for each attempt of each upgrade.
 pub const STAGE: &str = Mark::Stage.property();
-/// Prefix of a journal entry's name.
-pub const JOURNAL: &str = "quorate_file:";
 /// Extended property that holds the completion token.
 pub const DONE: &str = Mark::Completion.property();

@@ -6,7 +6,7 @@ pub mod folders;
 mod numbered;
 mod version;
 
-use super::tools::own_job;
+use super::{FileKind, tools::own_job};
 use version::{LIST, Number, number, sorted, stem};
 
 /// Endings of migrations that are programs.
@@ -24,6 +24,25 @@ pub fn sequence<'a>(names: &[&'a str]) -> Result<Vec<&'a str>, Vec<String>> {
     } else {
         numbered::sequence(names)
     }
+}
+
+/// In which releases a file of this name runs.
+pub fn kind(name: &str) -> FileKind {
+    if numbered::is_deployment_script(name) { FileKind::Callback } else { flyway::kind(name) }
+}
+
+/// The version of a migration, for a tool that counts through all releases.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version {
+    pub tool: &'static str,
+    numbers: Vec<Number>,
+}
+
+pub fn version(name: &str) -> Option<Version> {
+    let of_flyway = flyway::version_of(name).map(|numbers| Version { tool: "Flyway", numbers });
+    of_flyway.or_else(|| {
+        Some(Version { tool: "golang-migrate", numbers: vec![golang_migrate(name)?.0] })
+    })
 }
 
 /// Why a file that is no SQL changes what its tool would run.

@@ -1,14 +1,16 @@
-//! What runs in which order: guard and lock, then each file between two journal entries, then the
-//! completion token.
+//! What runs in which order: guard and lock, then each pending file between two journal entries,
+//! then the completion token.
 
 use super::{
-    File, Order, ParsedScript, ScriptBatch,
+    File, FileKind, History, Order, ParsedScript, ScriptBatch,
     client::{BatchError, Client, Interrupt},
     failed::{Reached, describe_error, message, rest},
+    history::FileState,
     statements,
 };
 use crate::sql::Dial;
 use std::{fmt::Write, time::Duration};
+use tiberius::Row;
 use tokio::{sync::watch, time::Instant};
 
 /// Runs a script. `say` receives a line for each file and each batch. The run ends early when
@@ -27,31 +29,32 @@ pub async fn run(
     let target = order.target();
     let until = Interrupt { deadline: Instant::now() + order.within, stop };
     let place = format!("{}, database {}", order.host, order.database);
-    let unreached = |why| {
-        message(&place, &format!("no connection: {why}"), &rest(&script.files, Reached::default()))
-    };
+    let files: Vec<_> = script.files.iter().collect();
+    let unreached =
+        |why| message(&place, &format!("no connection: {why}"), &rest(&files, Reached::default()));
     let client = Client::open(dialer, &target, until).await.map_err(unreached)?;
-    Run { client, script, order, reached: Reached::default(), say }.all(&place).await
+    Run { client, files, order, reached: Reached::default(), say }.all(script, &place).await
 }
 
 struct Run<'a> {
     client: Client,
-    script: &'a ParsedScript,
+    /// The files of this attempt, once the journal was read.
+    files: Vec<&'a File>,
     order: &'a Order,
     reached: Reached,
     say: &'a mut (dyn FnMut(&str) + Send),
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
     /// `place` is the instance and its database.
-    async fn all(&mut self, place: &str) -> Result<String, String> {
-        let script = self.script;
+    async fn all(&mut self, script: &'a ParsedScript, place: &str) -> Result<String, String> {
         self.own(place, &statements::open(self.order)).await?;
         (self.say)(&format!("{place}: {} files, sha256 {}", script.files.len(), script.sha256));
+        let history = self.plan(script, place).await?;
         let mut slowest = (Duration::ZERO, "");
-        for file in &script.files {
+        for file in self.files.clone() {
             let began = Instant::now();
-            self.file(file).await?;
+            self.file(file, &history).await?;
             slowest = slowest.max((began.elapsed(), &file.name));
             self.reached = Reached { files: self.reached.files + 1, ..Reached::default() };
         }
@@ -60,36 +63,57 @@ impl Run<'_> {
         Ok(slowest.1.into())
     }
 
-    async fn file(&mut self, file: &File) -> Result<(), String> {
-        let File { name, sha256, batches } = file;
+    /// Reads the journal, chooses the files, and notes the new migrations there.
+    async fn plan(&mut self, script: &'a ParsedScript, place: &str) -> Result<History, String> {
+        let attempt = &self.order.attempt;
+        let rows = self.own(place, &History::query()).await?;
+        let history = History::read(&rows).map_err(|why| self.failed(place, &why))?;
+        let pending = history.before(attempt).pending(script);
+        self.files = pending.map_err(|faults| format!("nothing was run: {}", faults.join("; ")))?;
+        let skipped = script.files.len() - self.files.len();
+        if skipped > 0 {
+            (self.say)(&format!("{place}: the database has had {skipped} of the files already"));
+        }
+        let mut new = self.files.clone();
+        new.retain(|it| it.kind == FileKind::Migration && history.progress(it, attempt).is_none());
+        self.own(place, &statements::planned(self.order, &new)).await?;
+        Ok(history)
+    }
+
+    async fn file(&mut self, file: &File, history: &History) -> Result<(), String> {
+        let File { name, sha256, batches, .. } = file;
         let began = Instant::now();
-        let entry = self.own(name, &statements::before_file(self.order, name)).await?;
-        match is_done(&entry, &self.order.attempt, sha256) {
-            Ok(false) => {}
-            Ok(true) => {
+        let spoilt = match history.progress(file, &self.order.attempt) {
+            None | Some((FileState::Planned, _)) => None,
+            Some((FileState::Done, true)) => {
                 (self.say)(&format!("{name}: skipped, done by an earlier run of this attempt"));
                 return Ok(());
             }
-            Err(why) => {
-                self.reached.spoilt = true;
-                return Err(self.failed(name, why));
-            }
+            Some((FileState::Done, false)) => Some("it was changed after this attempt had run it"),
+            Some((FileState::Started, _)) => Some(
+                "an earlier run of this attempt was interrupted in this file: it is unknown which \
+                 batches took effect",
+            ),
+        };
+        if let Some(why) = spoilt {
+            self.reached.spoilt = true;
+            return Err(self.failed(name, why));
         }
+        self.own(name, &statements::started(self.order, file)).await?;
         (self.say)(&format!("{name}: {} batches, sha256 {sha256}", batches.len()));
-        self.own(name, &statements::started(self.order, name, sha256)).await?;
         self.reached.started = true;
         for batch in batches {
             self.batch(file, batch).await?;
             self.reached.batches += 1;
         }
-        self.own(name, &statements::done(self.order, name, sha256)).await?;
+        self.own(name, &statements::done(self.order, file)).await?;
         (self.say)(&format!("{name}: done in {:.2} s", began.elapsed().as_secs_f64()));
         Ok(())
     }
 
     async fn batch(&mut self, file: &File, batch: &ScriptBatch) -> Result<(), String> {
         let began = Instant::now();
-        let mut rows = 0;
+        let mut rows = 0_u64;
         let number = self.reached.batches + 1;
         let all = file.batches.len();
         let title = format!("batch {number} of {all}, lines {} to {}", batch.first, batch.last);
@@ -98,8 +122,8 @@ impl Run<'_> {
                 1 => title.clone(),
                 times => format!("{title}, run {time} of {times}"),
             };
-            match self.client.run(&batch.text, self.order.batch_within).await {
-                Ok((more, _)) => rows += more,
+            match self.client.run(&batch.text, self.order.batch_within, |_| rows += 1).await {
+                Ok(()) => {}
                 Err(BatchError::Refused(token)) => {
                     // The line of an error in a procedure refers to the text of the procedure.
                     let line = if token.procedure().is_empty() {
@@ -131,15 +155,14 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Runs one of the runner's own batches, and returns the first value of its only row.
-    async fn own(&mut self, place: &str, batch: &str) -> Result<String, String> {
-        let what = match self.client.run(batch, None).await {
-            Ok((_, row)) => match row.as_ref().and_then(|row| row.try_get::<&str, _>(0).ok()?) {
-                Some(answer) => return Ok(answer.into()),
-                None => "SET NOEXEC, PARSEONLY or FMTONLY was left on, so later statements did \
-                         not run. Turn it off in the same file"
-                    .into(),
-            },
+    /// Runs one of the runner's own batches, each of which answers with a row or more.
+    async fn own(&mut self, place: &str, batch: &str) -> Result<Vec<Row>, String> {
+        let mut rows = Vec::new();
+        let what = match self.client.run(batch, None, |row| rows.push(row)).await {
+            Ok(()) if !rows.is_empty() => return Ok(rows),
+            Ok(()) => "SET NOEXEC, PARSEONLY or FMTONLY was left on, so later statements did not \
+                       run. Turn it off in the same file"
+                .into(),
             Err(BatchError::Refused(token)) => describe_error(&token),
             Err(BatchError::Lost(why)) => format!("no answer between two batches: {why}"),
         };
@@ -147,21 +170,6 @@ impl Run<'_> {
     }
 
     fn failed(&self, place: &str, what: &str) -> String {
-        message(place, what, &rest(&self.script.files, self.reached))
-    }
-}
-
-/// Whether a journal entry says that this attempt has run its file. Entries of other attempts came
-/// with the copied database and have no meaning. Errors: why the file cannot be run.
-fn is_done(entry: &str, attempt: &str, sha256: &str) -> Result<bool, &'static str> {
-    let mut words = entry.split(' ');
-    if words.next() != Some(attempt) {
-        return Ok(false);
-    }
-    match (words.next(), words.next()) {
-        (Some(hash), Some("done")) if hash == sha256 => Ok(true),
-        (_, Some("done")) => Err("it was changed after this attempt had run it"),
-        _ => Err("an earlier run of this attempt was interrupted in this file: it is unknown \
-                  which batches took effect"),
+        message(place, what, &rest(&self.files, self.reached))
     }
 }

@@ -1,14 +1,8 @@
 //! The runner's own T-SQL. Each batch answers with one row. If no row comes back, the session
 //! executes nothing (NOEXEC or a similar option).
 
-use super::{BARRIER, DONE, JOURNAL, Order, STAGE};
-use crate::{
-    model::{
-        DatabaseName,
-        name::{hash, literal},
-    },
-    sql::catalog,
-};
+use super::{BARRIER, DONE, File, Order, STAGE, history::FileState};
+use crate::model::{DatabaseName, migration, name::literal};
 
 /// Error number of all the guard's errors, which differ only in their text.
 const GUARD_ERROR: i32 = 50_020;
@@ -49,50 +43,41 @@ pub(super) fn open(order: &Order) -> String {
     )
 }
 
-/// The batch before a file: options, guard, and the file's journal entry (an empty text if there is
-/// none).
-pub(super) fn before_file(order: &Order, file: &str) -> String {
-    let entry = catalog::readable(
-        "sys.extended_properties AS p",
-        &format!("p.class = 0 AND p.name = {}", literal(&entry(file))),
-    );
-    let unread = throw(catalog::EMPTY);
-    format!(
-        "{OPTIONS}{}\nDECLARE @entry nvarchar(4000);\nSELECT @entry = ISNULL(CAST(p.value AS \
-         nvarchar(4000)), N'') FROM {entry};\nIF @entry IS NULL\n{unread}\nSELECT @entry AS \
-         answer;",
-        guard(order)
-    )
+/// Notes in the journal which migrations this attempt is to run. If it fails, and a person finishes
+/// the script, the next release finds them there.
+pub(super) fn planned(order: &Order, files: &[&File]) -> String {
+    note(order, files.iter().map(|file| entry(order, file, FileState::Planned)))
 }
 
-/// Notes in the journal that a file is about to run.
-pub(super) fn started(order: &Order, file: &str, sha256: &str) -> String {
-    note(order, &entry(file), &format!("{} {sha256} started", order.attempt))
+/// The batch before a file: it sets the options, and notes in the journal that the file begins.
+pub(super) fn started(order: &Order, file: &File) -> String {
+    format!("{OPTIONS}{}", note(order, [entry(order, file, FileState::Started)]))
 }
 
 /// Notes in the journal that a file was run, unless it left a transaction open. Of the options that
 /// the file may have changed, only those that would disturb this batch are reset. NOEXEC is not
 /// among them: a file that left it on was not executed to its end, and the missing answer shows
 /// that.
-pub(super) fn done(order: &Order, file: &str, sha256: &str) -> String {
+pub(super) fn done(order: &Order, file: &File) -> String {
     let open = throw(
         "it left a transaction open, which is rolled back: end it with COMMIT in the same file",
     );
     format!(
         "SET IMPLICIT_TRANSACTIONS OFF;\nSET XACT_ABORT ON;\nSET NOCOUNT ON;\nSET ROWCOUNT 0;\nIF \
          @@TRANCOUNT > 0\n{open}\n{}",
-        note(order, &entry(file), &format!("{} {sha256} done", order.attempt))
+        note(order, [entry(order, file, FileState::Done)])
     )
 }
 
 /// Writes the completion token after the last file.
 pub(super) fn finished(order: &Order) -> String {
-    note(order, DONE, &order.completion)
+    note(order, [set(&order.database, DONE, &order.completion)])
 }
 
-/// The guard, then a property.
-fn note(order: &Order, name: &str, value: &str) -> String {
-    format!("{}\n{}\nSELECT N'noted' AS answer;", guard(order), set(&order.database, name, value))
+/// The guard, then statements that set properties.
+fn note(order: &Order, statements: impl IntoIterator<Item = String>) -> String {
+    let statements = Vec::from_iter(statements).join("\n");
+    format!("{}\n{statements}\nSELECT N'noted' AS answer;", guard(order))
 }
 
 /// T-SQL that sets an extended property of a database, whether it exists or not. The session then
@@ -107,10 +92,10 @@ pub fn set(database: &DatabaseName, name: &str, value: &str) -> String {
     )
 }
 
-/// The name of an extended property has at most 128 characters.
-fn entry(file: &str) -> String {
-    let whole = format!("{JOURNAL}{file}");
-    if whole.len() <= 128 { whole } else { format!("{whole:.100}~{}", hash(file)) }
+/// Writes a file's entry in the journal.
+fn entry(order: &Order, file: &File, state: FileState) -> String {
+    let value = format!("{} {} {state}", order.attempt, file.sha256);
+    set(&order.database, &migration::property(&file.name), &value)
 }
 
 fn property(name: &str) -> String {
@@ -186,11 +171,14 @@ mod tests {
             within: Duration::from_secs(900),
             batch_within: None,
         };
+        let script = super::super::ParsedScript::new([("01_tables.sql", "SELECT 1")]).unwrap();
+        let file = &script.files[0];
         let batches = [
             ("first of all", open(&order)),
-            ("before a file", before_file(&order, "01_tables.sql")),
-            ("at its begin", started(&order, "01_tables.sql", "ab12")),
-            ("at its end", done(&order, "01_tables.sql", "ab12")),
+            ("to read the journal", super::super::History::query()),
+            ("before the first file", planned(&order, &[file])),
+            ("before a file", started(&order, file)),
+            ("at its end", done(&order, file)),
             ("last of all", finished(&order)),
         ];
         let shown: Vec<_> =

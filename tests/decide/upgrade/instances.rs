@@ -57,7 +57,7 @@ impl World {
             }
             LinkStep::Discard { mark, .. } => return self.discard(side, ordinal, mark.as_ref()),
             LinkStep::Promote { .. } => return leads && side == STAGE && self.promote(),
-            LinkStep::Checkpoint { .. } => return leads,
+            LinkStep::Checkpoint { .. } | LinkStep::NoteMigrations { .. } => return leads,
             LinkStep::Resume { .. } => self.sides[side].suspended = false,
             LinkStep::WriteMark { mark, value, .. } => {
                 return leads && self.mark(side, *mark, value);

@@ -61,6 +61,7 @@ impl World {
             database: None,
             script: self.script.clone(),
             script_files: None,
+            history: None,
             job_has_other_image: false,
             job: match self.step() {
                 UpgradeStep::Rehearsing => self.lent.job.clone().unwrap_or(ScriptJobState::Absent),

@@ -135,6 +135,7 @@ impl World {
                 database: None,
                 files: Vec::new(),
                 variables: Default::default(),
+                baseline: None,
             },
             script_time: Duration::from_secs(600),
             pauses: false,

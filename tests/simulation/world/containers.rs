@@ -132,6 +132,7 @@ impl Containers {
             self.files(container, &folder)?,
             &values(container, "file"),
             &given.collect(),
+            values(container, "baseline").first().map(String::as_str),
         )
         .map_err(|faults| format!("{faults:?}"))?;
         if argument("sha256")? != script.sha256 {
@@ -277,10 +278,8 @@ impl Containers {
         let Some(name) = volume["configMap"]["name"].as_str() else { return Ok(BTreeMap::new()) };
         let map = self.sql.api().find("configmaps", &container.namespace, name);
         let map = map.ok_or_else(|| format!("configmap {name} not found"))?;
-        let files = map["data"].as_object().into_iter().flatten();
-        Ok(files
-            .map(|(name, text)| (name.clone(), text.as_str().unwrap_or_default().into()))
-            .collect())
+        let map = serde_json::from_value(Value::clone(&map)).map_err(|error| error.to_string())?;
+        Ok(quorate::api::files_of(map))
     }
 }
 

@@ -61,7 +61,7 @@ async fn one_name_leads_from_a_folder_of_scripts_to_a_retired_old_version() {
     .unwrap_err();
     assert!(early.starts_with("orders is still needed"), "{early}");
 
-    approve(person(&stage), "orders", Approval::Start).await.unwrap();
+    approve(person(&stage), "orders", Approval::Start, Default::default()).await.unwrap();
     says(&stage, &upgrade, "the old version may be removed").await;
     comes_to(&stage, &upgrade, "Succeeded").await;
     stage.until("Ready", seconds(60), |stage| stage.is_whole("orders-v2")).await;
@@ -148,16 +148,17 @@ async fn an_attempt_that_failed_on_the_data_is_repeated_without_another_change()
     assert!(retry(person(&stage), "orders").await.unwrap_err().starts_with("nothing was changed"));
 
     run("DROP TABLE dbo.prices").await;
-    approve(person(&stage), "orders", Approval::Start).await.unwrap();
+    approve(person(&stage), "orders", Approval::Start, Default::default()).await.unwrap();
     comes_to(&stage, upgrade, "RolledBack").await;
-    let refused = approve(person(&stage), "orders", Approval::Start).await.unwrap_err();
+    let refused =
+        approve(person(&stage), "orders", Approval::Start, Default::default()).await.unwrap_err();
     assert!(refused.contains("kubectl quorate retry orders"), "{refused}");
     stage.pass(seconds(10)).await;
     let dba = stage.connection("dba", printed::OWN_NAME);
     dba.run("CREATE TABLE dbo.prices (id int)").await.unwrap();
     retry(person(&stage), "orders").await.unwrap();
     says(&stage, upgrade, "add Start").await;
-    approve(person(&stage), "orders", Approval::Start).await.unwrap();
+    approve(person(&stage), "orders", Approval::Start, Default::default()).await.unwrap();
     says(&stage, upgrade, "add Switch").await;
     shows(&stage, "orders", &["USERS CANNOT WRITE", "approve orders Switch"]).await;
     let (text, _) = why(person(&stage), "orders").await.unwrap();
@@ -176,10 +177,10 @@ async fn a_printed_stage_spreads_its_own_pods_and_is_as_hard_to_delete_as_produc
         spec["storage"]["deletionPolicy"] = "Delete".into();
     }));
     stage.apply();
-    let kept = json!({ "helm.sh/resource-policy": "keep" });
+    let kept = json!({ "helm.sh/resource-policy": "keep", "owner": "x" });
     stage.plane.api.change("user", "availabilitygroups", "shop", "orders", |group| {
         group["metadata"]["annotations"] =
-            json!({ "helm.sh/resource-policy": "keep", "other": "x" });
+            json!({ "helm.sh/resource-policy": "keep", "owner": "x", "meta.helm.sh/release-name": "shop" });
     });
     let (text, [group, _]) = stage.printed(of("orders")).await;
     let rules = group["spec"]["pod"]["affinity"].to_string();

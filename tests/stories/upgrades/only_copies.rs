@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 async fn delete(stage: &Stage, phrase: Option<&str>) -> Result<String, String> {
     let person = KubeSession { client: stage.plane.api.client("person"), namespace: "shop".into() };
     let accept = |_: &str, _: &str| phrase.map(Into::into).ok_or("no terminal".into());
-    retire(person, "orders-v2", true, accept).await
+    retire(person, "orders-v2", true, accept).await.map(|answer| answer.text)
 }
 
 async fn is_refused(stage: &Stage, words: &str) {

@@ -86,7 +86,11 @@ pub async fn comes_to(stage: &Stage, upgrade: &Value, step: &str) {
 
 pub fn apply(stage: &Stage, manifests: &[Value; 2], script: &str) {
     let name = manifests[1]["spec"]["script"]["configMap"]["name"].as_str().unwrap();
-    stage.with(("v1", "ConfigMap"), ("shop", name), ("data", json!({ "01.sql": script })));
+    stage.with(
+        ("v1", "ConfigMap"),
+        ("shop", name),
+        ("data", json!({ format!("{name}.sql"): script })),
+    );
     for manifest in manifests {
         stage.plane.api.kubectl_apply(manifest).unwrap();
     }
@@ -214,7 +218,7 @@ async fn the_name_stays_with_the_new_version_whatever_the_old_group_does_and_ret
     stage.with(
         ("v1", "ConfigMap"),
         ("shop", "orders-v2-sql"),
-        ("data", json!({ "01.sql": SCRIPT })),
+        ("data", json!({ "orders-v2-sql.sql": SCRIPT })),
     );
     comes_to(&stage, &upgrade, "Succeeded").await;
     let stays = async || {

@@ -32,6 +32,11 @@ const BY_BACKUPS: UpgradeNames =
 const MISSING: &str = "dbo.missing";
 
 impl UpgradeNames {
+    /// The migration that creates the table.
+    fn file(&self) -> String {
+        format!("{}.sql", self.table)
+    }
+
     fn count_tables(&self) -> String {
         format!("SELECT COUNT(*) FROM sys.tables WHERE name = N'{}'", self.table)
     }
@@ -43,7 +48,8 @@ async fn create(test: &mut RunningTest<'_>, of: &UpgradeNames, choice: Value) ->
     let stage = scratch.named(of.stage);
     let name = scratch.named(of.upgrade);
     let table = format!("CREATE TABLE dbo.{} (id bigint NOT NULL);\nGO\n", of.table);
-    let files = json!({ "wrong.sql": format!("{table}SELECT id FROM {MISSING};\nGO\n"), "right.sql": table });
+    let files =
+        json!({ "wrong.sql": format!("{table}SELECT id FROM {MISSING};\nGO\n"), of.file(): table });
     test.create(scratch.object("v1", "ConfigMap", &name, json!({ "data": files }))).await?;
     let stage_of = json!({ "group": test.group, "database": scratch.name });
     test.create(scratch.group(&stage, json!({ "stageOf": stage_of, "databases": [] }))).await?;
@@ -77,7 +83,7 @@ pub async fn fails(test: &mut RunningTest<'_>) -> Stepped {
 pub async fn succeeds(test: &mut RunningTest<'_>) -> Stepped {
     test.troubled = Some(test.scratch.named(OVER_LINK.stage));
     let spec =
-        json!({ "rehearsal": "First", "script": { "configMap": { "files": ["right.sql"] } } });
+        json!({ "rehearsal": "First", "script": { "configMap": { "files": [OVER_LINK.file()] } } });
     let name = test.scratch.named(OVER_LINK.upgrade);
     // A fresh group has had no first attempt.
     let is_retry = test.session.get::<RollingUpgrade>(&name).await?.is_some();
@@ -106,7 +112,7 @@ pub async fn by_log_backups(test: &mut RunningTest<'_>) -> Stepped {
         let asleep = json!({ "spec": { "hibernate": true } });
         test.session.merge::<AvailabilityGroup>(&test.scratch.name, asleep).await?;
     }
-    let script = json!({ "configMap": { "files": ["right.sql"] } });
+    let script = json!({ "configMap": { "files": [BY_BACKUPS.file()] } });
     create(test, &BY_BACKUPS, json!({ "transport": "LogBackups", "script": script })).await?;
     let (succeeded, reason, message) = ended(test, &BY_BACKUPS, 1).await?;
     let was_refused = reason == Reason::CopiesRefused.as_str();

@@ -137,6 +137,9 @@ pub enum LinkStep {
         /// At most 3500 characters.
         value: String,
     },
+    /// Enter these files in a database's history of migrations, unless they are there. Refused like
+    /// `WriteMark`.
+    NoteMigrations { database: DatabaseName, attempt: String, files: Vec<String> },
     /// Drop a copy that belongs to an attempt that was given up, after removing it from the stage's
     /// group. Refused while a link is defined on the instance.
     Discard {
@@ -270,6 +273,9 @@ impl LinkStep {
             Self::Checkpoint { database } => format!("CHECKPOINT in database {database}"),
             Self::WriteMark { database, .. } => {
                 format!("writing an extended property of database {database}")
+            }
+            Self::NoteMigrations { database, .. } => {
+                format!("writing the history of migrations of database {database}")
             }
             Self::Restored { copy, step } => step.title(&copy.database),
             Self::Discard { proof, .. } | Self::DropCopy { proof } => {

@@ -208,7 +208,7 @@ super::reasons! {
         "Clients committed on the stage before the rollback.",
         "Names the databases and the time, and keeps the stage read-only.",
         "Save what you need. `spec.discardStageWrites` lets the next attempt drop it.";
-    StageKept: Stalled [Announced],
+    StageKept: Stalled [Announced, StallsUpgrade],
         "A retry is due, but the stage may have data that production lacks.",
         "Keeps the stage's databases.",
         "Save what you need from the stage. Then set `spec.discardStageWrites` or re-create the \

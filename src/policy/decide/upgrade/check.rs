@@ -41,6 +41,8 @@ checks! {
     CertificateDiffers: "With `spec.traffic.database`, both certificates are valid for that name, \
         and production's CA vouches for the stage's.";
     ScriptWrong: "The script can be read and split into batches, or the Job template is valid.";
+    MigrationConflict: "No migration that production has had was changed or renamed since, and each \
+        new one comes after those.";
     Edition: "For a distributed availability group, every instance has an edition with that \
         feature. With `LogBackups`, the stage has no lower edition than production.";
     VersionDiffers: "The stage runs production's major version of SQL Server, or with `LogBackups` \

@@ -64,6 +64,7 @@ pub use observation::UpgradeObservation;
 pub use plan::{Action, Plan};
 pub use record::{Approved, Cutover, Record};
 pub use retirement::{ONLY_COPIES, need_for_old_version};
+pub use retry::is_corrected;
 pub use stage_writes::commits_to_check as stage_commits_to_check;
 pub use traffic::online;
 

@@ -54,9 +54,12 @@ pub struct UpgradeObservation {
     pub dry_run: Option<DryRunProblem>,
     /// The script as it is now, which may differ from the one that the attempt began with.
     pub script: ScriptFacts,
-    /// The names of its files, for the status.
+    /// Its files, or those with which the attempt has left its preparation.
     #[serde(skip)]
     pub script_files: Option<ScriptStatus>,
+    /// What keeps these files from running on production's data, by its history of migrations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<HistoryProblem>,
     /// The Job that runs the script in this step: that of the rehearsal, or that of the real run.
     pub job: ScriptJobState,
     /// Whether that Job has another image of Quorate than a new one would get.
@@ -285,6 +288,14 @@ pub enum ScriptFacts {
     Wrong(String),
     /// The script could not be read. The value says why.
     Unknown(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HistoryProblem {
+    /// A file was changed after it had run, or is out of order.
+    Conflict(String),
+    /// The history could not be read, for this reason.
+    Unread(String),
 }
 
 /// The Job that runs the script.

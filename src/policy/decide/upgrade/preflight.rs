@@ -2,7 +2,7 @@
 
 use super::{
     Check, Inputs, LinkProbe, Plan, Reason, Record, UpgradeObservation, differences,
-    observation::{Participant, ScriptFacts, SlotFacts},
+    observation::{HistoryProblem, Participant, ScriptFacts, SlotFacts},
     traffic,
     transport::{self, Transport},
     twins,
@@ -79,7 +79,8 @@ pub fn reason(observation: &UpgradeObservation) -> Reason {
         slot.found.as_ref().is_some_and(is_ready)
             && slot.endpoint.as_ref().is_none_or(|endpoint| endpoint.selector.is_some())
     };
-    if observation.slots().all(|(_, slot)| is_there(slot)) {
+    let is_unread = matches!(observation.history, Some(HistoryProblem::Unread(_)));
+    if !is_unread && observation.slots().all(|(_, slot)| is_there(slot)) {
         Reason::PreflightFailed
     } else {
         Reason::AwaitingGroups
@@ -165,7 +166,14 @@ pub fn script_problems(observation: &UpgradeObservation, transport: &dyn Transpo
     let stage =
         observation.stage.found.as_ref().filter(|_| observation.desired.rehearsal.is_some());
     let alone = stage.and_then(|stage| transport.rehearsal_problem(stage));
-    unknown_databases(observation).into_iter().chain(alone).collect()
+    let history = observation.history.as_ref().map(|problem| match problem {
+        HistoryProblem::Conflict(why) => {
+            Check::MigrationConflict.says(format_args!("spec.script: {why}"))
+        }
+        HistoryProblem::Unread(why) => Check::InstanceSilent
+            .says(format_args!("cannot read production's history of migrations: {why}; retrying")),
+    });
+    unknown_databases(observation).into_iter().chain(alone).chain(history).collect()
 }
 
 /// Databases that `spec.script` or `spec.verify` names but production does not have. Without this

@@ -5,7 +5,7 @@ use super::{
     Action, Cutover, Inputs, Plan, Reason, Record, UpgradeStep,
     give_up::give_up,
     logins,
-    observation::{Participant, ScriptFacts, ScriptJobState, SlotFacts},
+    observation::{HistoryProblem, Participant, ScriptFacts, ScriptJobState, SlotFacts},
     preflight::{self, script_problems},
     record::ReadOnlyWindow,
     rehearsal::RehearsalNeed,
@@ -229,7 +229,11 @@ pub fn changed(view: &UpgradeView<'_>) -> Option<Plan> {
         return Some(Plan::write(record, Reason::Seeding, message));
     }
     let problems = script_problems(view.observation, transport::of(view.record));
-    (!problems.is_empty()).then(|| view.wait(Reason::PreflightFailed, problems.join("; ")))
+    let reason = match view.observation.history {
+        Some(HistoryProblem::Unread(_)) => Reason::Unreachable,
+        _ => Reason::PreflightFailed,
+    };
+    (!problems.is_empty()).then(|| view.wait(reason, problems.join("; ")))
 }
 
 /// Says that a group is not ready, or which of its replicas do not answer.

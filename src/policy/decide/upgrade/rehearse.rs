@@ -148,13 +148,17 @@ impl RehearsalRun<'_> {
         }
     }
 
+    fn is_script_corrected(&self) -> bool {
+        let script = &self.view.observation.script;
+        matches!(script, ScriptFacts::Ready(hash) if *hash != self.rehearsal.script)
+    }
+
     /// Whether its result would not count, or its replica has lost its volume or changed its role.
     fn is_in_vain(&self) -> bool {
         let inputs = &self.view.record.inputs;
-        let is_corrected = matches!(&self.view.observation.script, ScriptFacts::Ready(hash) if *hash != inputs.script);
         let is_unwanted = inputs.rehearsal().is_none() || self.rehearsal.subject != subject(inputs);
         let has_other_role = self.facts.leads() != self.transport.rehearses_on_primary();
-        is_corrected || is_unwanted || self.facts.group.is_none() || has_other_role
+        self.is_script_corrected() || is_unwanted || self.facts.group.is_none() || has_other_role
     }
 
     /// Bytes of log in all lent copies. `None`: one of them was not read.
@@ -293,7 +297,9 @@ impl RehearsalRun<'_> {
     fn give_back(&self, outcome: &RehearsalOutcome) -> Plan {
         let view = self.view;
         let lent = &self.rehearsal.lent;
-        let with_outcome = |plan: Plan| match outcome.failure() {
+        let counts = self.rehearsal.counts(&view.record.inputs, view.observation.at)
+            && !self.is_script_corrected();
+        let with_outcome = |plan: Plan| match outcome.failure().filter(|_| counts) {
             // People can begin to correct the script at once.
             Some(why) => {
                 Plan { reason: Reason::RehearsalFailed, message: why.and(plan.message), ..plan }

@@ -43,8 +43,10 @@ pub fn if_corrected(observation: &UpgradeObservation, record: &Record) -> Option
     }
     let next = transport::by_kind(transport::choose(observation));
     let observation = &*next.without_kept_copies(observation);
-    let production = observation.production.found.as_ref()?;
-    let stage = observation.stage.found.as_ref()?;
+    let (Some(production), Some(stage)) = (&observation.production.found, &observation.stage.found)
+    else {
+        return Some(preflight(observation, record.attempt + 1));
+    };
     // The operator may only drop what this upgrade created itself.
     let Some(claim) =
         stage.claim(&observation.desired.uid).filter(|_| stage.leads() && production.leads())

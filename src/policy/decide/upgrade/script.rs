@@ -169,7 +169,7 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
             write_mark(view.stage, primary, &order.database, Mark::Completion, &order.completion);
         // The queries of `spec.verify` need the login, also without a script.
         let login = (!has_script).then(|| admit(view, primary, &order));
-        waits(how).wave(login).wave([mark])
+        waits(how).wave(login).wave(note_migrations(view, primary, &order)).wave([mark])
     };
     // Kubernetes would count the time that the pod has waited. Quorate's own runner has a clock.
     let is_late = matches!(desired.script, Script::Job(_))
@@ -207,6 +207,23 @@ pub fn run(view: &UpgradeView<'_>) -> Plan {
         }
         _ => waits("the script is running; the log of its Job shows progress"),
     }
+}
+
+/// Records the files of a script that a person has finished. The runner may have failed before it
+/// could.
+fn note_migrations(
+    view: &UpgradeView<'_>,
+    primary: &ReplicaName,
+    order: &ScriptOrder,
+) -> Option<Action> {
+    let script =
+        view.observation.script_files.as_ref().filter(|_| view.record.failure.is_some())?;
+    let step = LinkStep::NoteMigrations {
+        database: order.database.clone(),
+        attempt: order.barrier.clone(),
+        files: script.files.clone(),
+    };
+    (!script.files.is_empty()).then(|| sql(view.stage, primary, step))
 }
 
 /// Lets the pod begin that waits on the stage's primary. `None`: none does.

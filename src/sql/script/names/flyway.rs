@@ -2,7 +2,7 @@
 //! configuration". Prefixes and events are case-sensitive.
 
 use super::version::{LIST, Number, number, sorted, stem};
-use crate::sql::script::tools::own_job;
+use crate::sql::script::{FileKind, tools::own_job};
 
 /// Callbacks for other commands than `migrate`, and for its failure, begin with one of these.
 const OTHER_CALLBACKS: [&str; 10] = [
@@ -55,6 +55,21 @@ pub fn sequence<'a>(names: &[&'a str]) -> Result<Vec<&'a str>, Vec<String>> {
         }
     }
     sorted(running, faults)
+}
+
+/// Names that are not Flyway's are those of migrations.
+pub fn kind(name: &str) -> FileKind {
+    let (head, description) = stem(name).split_once("__").unwrap_or((stem(name), ""));
+    match phase(head, description) {
+        Ok(Some(FlywayPhase::Versioned(_)) | None) | Err(_) => FileKind::Migration,
+        Ok(Some(FlywayPhase::Repeatable)) => FileKind::Repeatable,
+        Ok(Some(_)) => FileKind::Callback,
+    }
+}
+
+/// The version of `V1_2__name.sql`.
+pub fn version_of(name: &str) -> Option<Vec<Number>> {
+    version(name.split_once("__")?.0, 'V')
 }
 
 /// `None`: Flyway would not run it on a database that exists.

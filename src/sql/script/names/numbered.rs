@@ -137,6 +137,10 @@ fn leading_version(name: &str) -> Option<Vec<Number>> {
         .filter(|version| !version.is_empty())
 }
 
+pub fn is_deployment_script(name: &str) -> bool {
+    phase(name) != DeploymentPhase::Main
+}
+
 fn phase(name: &str) -> DeploymentPhase {
     match stem(name).trim_end_matches(|c: char| c.is_ascii_digit()) {
         "Script.PreDeployment" => DeploymentPhase::Before,

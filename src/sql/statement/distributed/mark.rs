@@ -3,7 +3,7 @@
 use super::{Batch, Unbuildable, only_where_it_leads};
 use crate::{
     decide::distributed::Mark,
-    model::{DatabaseName, GroupName, name::literal},
+    model::{DatabaseName, GroupName, migration, name::literal},
     sql::{
         error::guard,
         statement::{
@@ -24,6 +24,25 @@ pub(super) fn write(
     value: &str,
 ) -> Result<Batch, Unbuildable> {
     guarded(&[only_where_it_leads(group), only_writable(group)], database, mark, value)
+}
+
+/// The entries are those that the runner writes before its first file, without a hash.
+pub(super) fn note_migrations(
+    group: &GroupName,
+    database: &DatabaseName,
+    attempt: &str,
+    files: &[String],
+) -> Batch {
+    let guards = ["SET XACT_ABORT ON;".into(), only_where_it_leads(group), only_writable(group)];
+    let value = literal(&format!("{attempt} unknown planned"));
+    let note = |file: &String| {
+        let name = literal(&migration::property(file));
+        format!(
+            "IF NOT EXISTS (SELECT 1 FROM sys.extended_properties AS p WHERE p.class = 0 AND \
+             p.name = {name})\n    EXEC sys.sp_addextendedproperty @name = {name}, @value = {value};"
+        )
+    };
+    inside(database, &guards, &Vec::from_iter(files.iter().map(note)).join("\n"))
 }
 
 /// Adds or updates the property. A value that is already there is not written again, because that

@@ -9,7 +9,7 @@
 //! | `discard.rs` | Discard, DropCopy | `quorate_admin` | DROP DATABASE, KILL |
 //! | `lent.rs` | TakeOutCopy, DropLentCopy | `quorate_admin` | RESTORE, DROP DATABASE, KILL |
 //! | `restored.rs` | Restored | `quorate_admin` | RESTORE, ALTER and DROP DATABASE |
-//! | `mark.rs` | WriteMark | `quorate_admin` | `quorate_act` is no user of the databases |
+//! | `mark.rs` | WriteMark, NoteMigrations | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `login.rs` | PrepareRunner, CreateRunner, DropRunner | `quorate_admin` | logins, users |
 //! | `../database.rs` | Checkpoint | `quorate_admin` | `quorate_act` is no user of the databases |
 //! | `../managed/` | Managed | `quorate_admin` | password hashes, permissions, jobs |
@@ -99,6 +99,9 @@ pub fn batches(
         }
         LinkStep::WriteMark { database, mark, value } => {
             one(mark::write(group, database, *mark, value)?)
+        }
+        LinkStep::NoteMigrations { database, attempt, files } => {
+            one(mark::note_migrations(group, database, attempt, files))
         }
         LinkStep::Managed(change) => managed::batches(group, change, guard),
         LinkStep::CreateRunner { attempt, databases, lent } => {

@@ -399,6 +399,8 @@ fn steps(evil: &str) -> Vec<(Instance, LinkStep)> {
     steps.extend([Mark::Barrier, Mark::Stage, Mark::Completion].map(|mark| {
         (at.clone(), LinkStep::WriteMark { database: of.clone(), mark, value: evil.into() })
     }));
+    let files = vec![evil.into()];
+    steps.push((at, LinkStep::NoteMigrations { database: of, attempt: evil.into(), files }));
     steps
 }
 

@@ -162,7 +162,7 @@ fn upgrade(layout: &Layout, version: u16, transport: Option<&str>) -> [Value; 2]
     if let Some((fields, transport)) = spec.as_object_mut().zip(transport) {
         fields.insert("transport".into(), transport.into());
     }
-    let files = json!({"01.sql": format!("CREATE TABLE dbo.invoice{version} (id bigint NOT NULL \
+    let files = json!({format!("{version}.sql"): format!("CREATE TABLE dbo.invoice{version} (id bigint NOT NULL \
                                           PRIMARY KEY);")});
     [
         object("v1", "ConfigMap", &name, "data", files),

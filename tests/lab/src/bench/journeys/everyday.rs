@@ -15,6 +15,8 @@ use crate::{images, kubectl, network, store};
 /// A journey that takes longer has failed.
 const TIME_LIMIT: &str = "420s";
 const MIGRATIONS_PER_DATABASE: usize = 30;
+/// The upgrade runs only so many of them. The stand-in's time for a statement grows with its tables.
+const NEW_MIGRATIONS_PER_DATABASE: usize = 3;
 
 /// Shell functions for the journeys. `k` is kubectl, and `q` is its plugin.
 const FUNCTIONS: &str = r#"
@@ -76,7 +78,7 @@ const JOURNEYS: &[(&str, &str)] = &[
     ("Image update", r#"set_ "{\"image\": \"$IMAGE\"}"; until_ has_image "$IMAGE"; ready"#),
     (
         "Upgrade, until it asks for `Start`",
-        "q print-upgrade orders --migrations migrations | k apply --server-side -f -
+        "q print-upgrade orders --migrations new | k apply --server-side -f -
          asks AwaitingApproval",
     ),
     ("`abort`", "q abort orders; asks RolledBack"),
@@ -110,11 +112,16 @@ pub(super) fn rows(layout: &Layout, size: usize, progress: Progress) -> Result<V
 }
 
 fn write_files(folder: &Path, size: usize) -> Result<()> {
-    let migrations = folder.join("migrations");
-    fs::create_dir_all(&migrations).at(&migrations)?;
-    for number in 1..=size * MIGRATIONS_PER_DATABASE {
-        let file = migrations.join(format!("{number:04}_table.sql"));
-        fs::write(&file, format!("CREATE TABLE dbo.table{number} (id int NOT NULL);")).at(&file)?;
+    for (name, count) in
+        [("migrations", MIGRATIONS_PER_DATABASE), ("new", NEW_MIGRATIONS_PER_DATABASE)]
+    {
+        let migrations = folder.join(name);
+        fs::create_dir_all(&migrations).at(&migrations)?;
+        for number in 1..=size * count {
+            let file = migrations.join(format!("{number:04}_table.sql"));
+            fs::write(&file, format!("CREATE TABLE dbo.table{number} (id int NOT NULL);"))
+                .at(&file)?;
+        }
     }
     let job = |number| format!("EXEC msdb.dbo.sp_add_job @job_name = N'nightly{number}';\n");
     fs::write(folder.join("jobs.sql"), (0..size).map(job).collect::<String>()).at(folder)?;
