@@ -43,8 +43,7 @@ fn of_instance(step: &Step, answer: Result<Answer, Error>, state: &mut State) ->
     }
     // Writers may wait for the new copy.
     if let (Step::DropOldCopy { replica, is_partial: false, .. }, Ok(())) = (step, &answer) {
-        state.timers.copy_dropped(replica);
-        state.in_flight.copy_dropped(replica);
+        state.copy_dropped(replica);
     }
     state.refusals.extend(state.failures.new_refusal(step, &answer));
     if let Step::Managed { replica, change, .. } = step {

@@ -302,6 +302,9 @@ fn add_history(observation: &mut Observation, state: &mut State) {
     state.expansion.report_overdue(observation, &mut state.failures);
     observation.failing = state.failing();
     state.in_flight.expire();
+    if let Some(replica) = state.timers.given_back(observation) {
+        state.copy_dropped(&replica);
+    }
     state.timers.time_replicas(observation, now);
     state.in_flight.add_answers(observation, now);
     state.timers.time_election(observation, &state.probes, now);

@@ -55,6 +55,12 @@ impl State {
         self.failures.all().into_iter().chain(self.in_flight.repeats.without_effect()).collect()
     }
 
+    /// The operator has dropped a copy of this replica, which is seeded again at once.
+    pub fn copy_dropped(&mut self, replica: &ReplicaName) {
+        self.timers.copy_dropped(replica);
+        self.in_flight.copy_dropped(replica);
+    }
+
     /// Called when a statement is sent to a replica or returns. Cancels the replica's running
     /// probes, because their results may predate the statement.
     pub fn touched(&mut self, replica: &ReplicaName) {

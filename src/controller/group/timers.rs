@@ -20,6 +20,8 @@ use tokio::time::Instant;
 /// The timers of one group. They are kept in memory, and start at zero after an operator restart.
 #[derive(Default)]
 pub struct Timers {
+    /// The replica that was lent to a rehearsal in the last reconcile.
+    lent: Option<ReplicaName>,
     replicas: BTreeMap<ReplicaName, Box<ReplicaTimers>>,
     suspected: Option<Instant>,
     in_order: Option<Instant>,
@@ -42,8 +44,6 @@ struct ReplicaTimers {
     /// How long the replica had been rejoining in the last reconcile.
     rejoined_for: Duration,
     incomplete: Option<Instant>,
-    /// Whether the replica was lent to a rehearsal in the last reconcile.
-    was_lent: bool,
     unhealthy: Option<Instant>,
     healthy: Option<Instant>,
     /// The UID of the replica's pod, and when that pod was first seen. While there is no pod, the
@@ -58,23 +58,23 @@ impl Timers {
             Instant::now().checked_sub(INCOMPLETE_COPY_TIMEOUT);
     }
 
+    /// The replica that a rehearsal has given back since the last reconcile, without its copies.
+    pub fn given_back(&mut self, observation: &Observation) -> Option<ReplicaName> {
+        let lent = observation.upgrade.as_ref().and_then(|upgrade| upgrade.lent.clone());
+        std::mem::replace(&mut self.lent, lent).filter(|before| self.lent.as_ref() != Some(before))
+    }
+
     /// Adds to the observation how long each replica has been unreachable, rejoining the group, or
     /// without a synchronized copy of some database.
     pub fn time_replicas(&mut self, observation: &mut Observation, now: Instant) {
         let on_their_way = on_their_way(observation);
         let incomplete = incomplete(observation);
-        let lent = observation.upgrade.as_ref().and_then(|upgrade| upgrade.lent.clone());
         self.replicas.retain(|name, _| observation.replicas.contains_key(name));
         for (name, replica) in &mut observation.replicas {
             let timers = self.replicas.entry(name.clone()).or_default();
             timers.time_silence(replica, observation.at / 1_000, now);
             timers.time_pod(replica, observation.group.generation, now);
             replica.rejoining_for = since(&mut timers.rejoining, on_their_way.contains(name), now);
-            // A rehearsal has dropped the copies, so they cannot come back by themselves.
-            let is_lent = lent.as_ref() == Some(name);
-            if std::mem::replace(&mut timers.was_lent, is_lent) && !is_lent {
-                timers.incomplete = now.checked_sub(INCOMPLETE_COPY_TIMEOUT);
-            }
             replica.incomplete_for = since(&mut timers.incomplete, incomplete.contains(name), now);
             let before = std::mem::replace(&mut timers.rejoined_for, replica.rejoining_for);
             replica.recovery_step = rejoin::due(replica.rejoining_for, before);
