@@ -193,7 +193,7 @@ fn one_client_has_every_row_after_two_printed_upgrades_and_the_loss_of_every_vol
         let printed = kubectl(&["quorate", "print-upgrade", old, "-n", NAMESPACE]);
         let script = format!(
             "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {new}-sql, namespace: {NAMESPACE}}}, \
-             data: {{01.sql: 'CREATE TABLE dbo.[{new}] (id int)'}}}}"
+             data: {{{new}.sql: 'CREATE TABLE dbo.[{new}] (id int)'}}}}"
         );
         let all = format!("{printed}\n---\n{script}");
         let object = ["rollingupgrade", "-n", NAMESPACE, new];

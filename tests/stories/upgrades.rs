@@ -300,7 +300,7 @@ async fn a_corrected_script_begins_again_on_a_fresh_copy() {
     correct(&stage);
     stage
         .until("another attempt", seconds(60), |stage| {
-            stage.rolling_upgrade()["status"]["attempt"] == 2
+            stage.rolling_upgrade()["status"]["record"]["attempt"] == 2
         })
         .await;
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
@@ -360,7 +360,7 @@ async fn whatever_an_attempt_left_on_the_stage_is_taken_away_for_the_next_one() 
         stage.upgrade(|_| {});
         stage
             .until("another attempt", seconds(60), |stage| {
-                stage.rolling_upgrade()["status"]["attempt"] == 2
+                stage.rolling_upgrade()["status"]["record"]["attempt"] == 2
             })
             .await;
         assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded", "{step}");
@@ -642,7 +642,7 @@ async fn a_tool_whose_pod_does_not_start_is_corrected_in_the_same_attempt() {
         .await;
     upgrade_with_tool(&stage, json!({}));
     assert_eq!(stage.is_over_within(seconds(120)).await, "Succeeded");
-    assert_eq!(stage.rolling_upgrade()["status"]["attempt"], 1);
+    assert_eq!(stage.rolling_upgrade()["status"]["record"]["attempt"], 1);
     stage.ends_on_one_side(user).await;
 }
 

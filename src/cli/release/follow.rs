@@ -23,10 +23,9 @@ const UPGRADE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A check may fail for a moment after the stage has become ready, because some facts are only read
 /// every few seconds.
 const PREFLIGHT_REFUSAL_DELAY: Duration = Duration::from_secs(8);
-/// States that pass sooner are not printed. One of them asks for the stage that is being created.
-const PROGRESS_DELAY: Duration = Duration::from_secs(2);
-/// The least time between two lines of progress with the same reason.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
+/// The message of a state is printed once the state has lasted this long, and then at most this
+/// often. The messages of short states would read like failures.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
 
 pub struct Follower<'a> {
     session: &'a KubeSession,
@@ -37,6 +36,8 @@ pub struct Follower<'a> {
     deadline: Option<Instant>,
     /// The step and the reason, and since when the upgrade has had them.
     state: Option<((UpgradeStep, Option<Reason>), Instant)>,
+    /// The step that was printed last.
+    announced: Option<UpgradeStep>,
     /// The last line of progress, and when it was printed.
     shown: Option<(String, Instant)>,
 }
@@ -49,7 +50,7 @@ impl<'a> Follower<'a> {
         timeout: Option<Duration>,
     ) -> Self {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        Self { session, upgrade, sha256, deadline, state: None, shown: None }
+        Self { session, upgrade, sha256, deadline, state: None, announced: None, shown: None }
     }
 
     /// Waits for the files that the upgrade's ConfigMap has now. An edit of those changes no
@@ -128,7 +129,11 @@ impl<'a> Follower<'a> {
             if is_over(self) || self.is_late() {
                 return Ok(is_over(self));
             }
-            if self.has_spec() && self.has_lasted(PROGRESS_DELAY) {
+            let step = names::step(&self.upgrade);
+            if self.is_current() && self.announced.replace(step) != Some(step) {
+                print_progress(&format!("Step {step}"));
+            }
+            if self.has_spec() && self.has_lasted(PROGRESS_INTERVAL) {
                 self.show(format!("{}: {}", names::step(&self.upgrade), message(&self.upgrade)));
             }
             sleep(UPGRADE_POLL_INTERVAL).await;

@@ -43,7 +43,8 @@ impl Release {
         let mut follower = Follower::of_present_script(&session, newest, timeout).await;
         let outcome = Box::pin(follower.outcome(|_| false)).await?;
         let upgrade = follower.upgrade;
-        if outcome == ReleaseOutcome::Refused && upgrade.annotations().contains_key(start::REQUEST)
+        if outcome == ReleaseOutcome::Refused
+            && upgrade.annotations().contains_key(outcome::REQUEST)
         {
             let held = start::hold(&session, &upgrade).await?;
             return Ok(ReleaseReport::of(outcome, upgrade).and(&held));

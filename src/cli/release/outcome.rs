@@ -4,7 +4,7 @@ use crate::{
     api::RollingUpgrade,
     cli::{
         Answer, Exit, names,
-        screen::{as_paragraph, kubectl},
+        screen::as_paragraph,
         status_json,
         upgrade_facts::{database_name, is_switched, message, ready_reason, record},
     },
@@ -13,6 +13,10 @@ use crate::{
 use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::{Value, json};
+
+/// The annotation of an upgrade that this command has made: a hash of what was asked for. It is
+/// empty while nothing is.
+pub(super) const REQUEST: &str = "quorate.dev/request";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ReleaseOutcome {
@@ -95,7 +99,13 @@ impl ReleaseReport {
         let name = upgrade.name_any();
         let status = upgrade.status.clone().unwrap_or_default();
         let namespace = upgrade.namespace().unwrap_or_default();
-        let said = message(&upgrade).trim_end_matches('.');
+        let mut said = message(&upgrade).trim_end_matches('.');
+        // That remedy is for people who have a manifest.
+        if ready_reason(&upgrade) == Some(Reason::RehearsalFailed)
+            && upgrade.annotations().contains_key(REQUEST)
+        {
+            said = said.rsplit_once(". To fix: ").map_or(said, |(cause, _)| cause);
+        }
         let message = match outcome {
             ReleaseOutcome::Switched => {
                 let pause =
@@ -105,7 +115,7 @@ impl ReleaseReport {
             }
             ReleaseOutcome::Started | ReleaseOutcome::Open => {
                 let database = database_name(&upgrade);
-                let wait = kubectl(&format!("quorate upgrade {database} -n {namespace} --wait"));
+                let wait = format!("kubectl quorate upgrade {database} -n {namespace} --wait");
                 format!(
                     "{name} is in step {}: {said}. To wait for it: {wait}",
                     names::step(&upgrade)

@@ -3,7 +3,7 @@
 //! The `RollingUpgrade` comes first. The stage is only created once the operator has found that
 //! something is pending.
 
-use super::{Release, ReleaseOutcome, ReleaseReport, follow::Follower};
+use super::{Release, ReleaseOutcome, ReleaseReport, follow::Follower, outcome::REQUEST};
 use crate::{
     api::{AvailabilityGroup, RollingUpgrade},
     cli::{
@@ -12,7 +12,6 @@ use crate::{
         exit::print_progress,
         names::{self, main_database, versioned},
         next_version::{NextVersion, manifest_of, next_version},
-        screen::kubectl,
         session::in_words,
         upgrade_facts::{database_name, is_switched, script_status, was_discarded},
     },
@@ -30,9 +29,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The annotation of an upgrade that this command has made: a hash of what was asked for. It is
-/// empty while nothing is.
-pub(super) const REQUEST: &str = "quorate.dev/request";
 /// Most files that a line of progress names.
 const MAX_NAMED_FILES: usize = 10;
 
@@ -199,11 +195,7 @@ impl ReleaseRun<'_> {
     fn joins(&self, open: &RollingUpgrade) -> Result<bool, Box<ReleaseReport>> {
         let spec = &open.spec;
         let command = |verb: &str| {
-            kubectl(&format!(
-                "quorate {verb} {} -n {}",
-                database_name(open),
-                self.session.namespace
-            ))
+            format!("kubectl quorate {verb} {} -n {}", database_name(open), self.session.namespace)
         };
         let rolled_back = || ReleaseReport::of(ReleaseOutcome::RolledBack, open.clone());
         if was_discarded(open)
@@ -391,9 +383,8 @@ impl ReleaseRun<'_> {
             }
             ReleaseOutcome::Switched => format!(
                 "From now on, keep the manifest of {} (--output-dir writes it). To remove the old \
-                 version: {}",
-                self.next.stage.name_any(),
-                kubectl(&format!("quorate retire {database} -n {namespace} --delete"))
+                 version: kubectl quorate retire {database} -n {namespace} --delete",
+                self.next.stage.name_any()
             ),
             _ => return Ok(ReleaseReport::of(outcome, upgrade)),
         };

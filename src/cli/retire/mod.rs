@@ -84,7 +84,7 @@ pub async fn retire(
     let loss = deletion::loss(old_group, &leftovers).filter(|_| !deletes && !leftovers.is_empty());
     let object = |it: &Leftover| json!({ "kind": it.resource.kind, "name": it.name(), "keptFor": it.used_by });
     let objects = Vec::from_iter(leftovers.iter().map(object));
-    let json = json!({ "group": old, "deleted": deletes, "objects": objects, "wouldBeLost": loss });
+    let json = json!({ "group": old, "deleted": deletes && !objects.is_empty(), "objects": objects, "wouldBeLost": loss });
     if leftovers.is_empty() {
         let text = format!("nothing is left of {old} in the cluster\n{}", about_backups(&online));
         return Ok(Answer { text, json });
@@ -107,6 +107,11 @@ pub async fn retire(
              {database} -n {namespace} --delete"
         );
         out += &as_paragraph(&how);
+    }
+    if let Some(later) = predecessor(&online).filter(|later| *later != old) {
+        out += &as_paragraph(&format!(
+            "This command takes the oldest version first. Run it again for the later ones, up to {later}."
+        ));
     }
     Ok(Answer { text: out + &about_backups(&online), json })
 }

@@ -311,7 +311,7 @@ impl Stage {
 
     /// The same for the second attempt, after the first one went back.
     pub async fn comes_to_again(&self, step: &str) -> bool {
-        let begun = |stage: &Self| stage.rolling_upgrade()["status"]["attempt"] == 2;
+        let begun = |stage: &Self| stage.rolling_upgrade()["status"]["record"]["attempt"] == 2;
         self.until("another attempt", seconds(60), begun).await;
         self.comes_to(step).await
     }

@@ -131,7 +131,7 @@ async fn rows_of_the_new_version_are_named_and_kept_until_a_person_gives_them_up
     discarding(true, 50);
     stage
         .until("a third attempt", seconds(60), |stage| {
-            stage.rolling_upgrade()["status"]["attempt"] == 3
+            stage.rolling_upgrade()["status"]["record"]["attempt"] == 3
         })
         .await;
     user.stop().await;

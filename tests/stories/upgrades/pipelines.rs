@@ -134,7 +134,10 @@ async fn a_failed_release_is_corrected_by_the_next_run_and_never_starts_by_itsel
     // The same script would pass now, and a person repeats the rehearsal.
     it.dba(TABLE.split("GO").next().unwrap()).await;
     quorate::cli::upgrade::retry(it.session(), "orders").await.unwrap();
+    let began = it.stage.plane.clock.elapsed();
     says(&it.stage, &it.upgrade("orders-v2"), "StartDeadlinePassed").await;
+    let took = it.stage.plane.clock.elapsed() - began;
+    it.stage.check(took < seconds(30), &format!("the second rehearsal took {took:?}"));
 
     // It passes on the rehearsal's secondary alone.
     let breaks = "IF @@SERVERNAME = N'orders-v2-0' SELECT 1 / 0;";

@@ -197,7 +197,7 @@ async fn neither_a_script_that_fails_nor_one_that_takes_too_long_makes_productio
     allowing(60);
     succeeds(&stage, user).await;
     assert_eq!(
-        (&result(&stage)["at"], &stage.rolling_upgrade()["status"]["attempt"]),
+        (&result(&stage)["at"], &stage.rolling_upgrade()["status"]["record"]["attempt"]),
         (&rehearsed, &json!(1))
     );
 }
