@@ -741,6 +741,8 @@ spec:
                     items:
                       type: string
                     type: array
+                required:
+                - files
                 type: object
               step:
                 description: The current step.

@@ -343,7 +343,6 @@ pub struct ScriptStatus {
     /// Hash of the files with their settings, or of the Job's template.
     pub sha256: Option<String>,
     /// Files to run, in order, without those that the database has had.
-    #[serde(default)]
     pub files: Vec<String>,
     /// Number of new migrations and changed repeatable files. Absent: the database's history has
     /// not been read, or the files do not fit it.
